@@ -18,6 +18,9 @@ use crate::quorum::{self, Addressing, Dial};
 /// How often a controller that is not where the others look for it makes sure that nobody else is there.
 const INTERVAL: Duration = Duration::from_secs(2);
 
+/// A silent resolver must not hold up the start.
+const RESOLVED_WITHIN: Duration = Duration::from_secs(1);
+
 /// This process is the second one with its id: another answers where everybody looks for this controller.
 #[derive(Clone, Debug)]
 pub struct SecondProcess {
@@ -47,7 +50,7 @@ pub async fn known_elsewhere(settings: &ControllerSettings, listeners: &[Listene
         .voters
         .iter()
         .find(|voter| voter.id == settings.node_id)?;
-    let mut addresses = tokio::net::lookup_host((known.host.as_str(), known.port))
+    let mut addresses = net::resolve(&known.host, known.port, RESOLVED_WITHIN)
         .await
         .ok()
         .into_iter()

@@ -10,6 +10,8 @@ use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use crate::resolve::resolve;
+
 /// How long an address is tried alone before the next one is tried beside it.
 const HEAD_START: Duration = Duration::from_millis(100);
 /// How long a connection is quiet before its other end is asked whether it is there, how often, and how many questions may
@@ -25,9 +27,7 @@ const KEEP_ALIVE: TcpKeepalive = TcpKeepalive::new()
 /// # Errors
 /// Those of the first address, when none can be reached; `TimedOut` when it is silent.
 pub async fn dial(host: &str, port: u16, patience: Duration) -> io::Result<TcpStream> {
-    let found = timeout(patience, tokio::net::lookup_host((host, port))).await;
-    let found = found.map_err(|_| silent("the name is not resolved in time"))??;
-    dial_any(found.collect(), patience).await
+    dial_any(resolve(host, port, patience).await?, patience).await
 }
 
 async fn dial_any(addresses: Vec<SocketAddr>, patience: Duration) -> io::Result<TcpStream> {

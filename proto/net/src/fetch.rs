@@ -2,27 +2,22 @@
 //!
 //! What must never be in it: a second try, or what is done with what came.
 
-use std::future::Future;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::body::{Bytes, Incoming};
-use hyper::client::conn::http1;
+use hyper::body::Bytes;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue, LOCATION};
 use hyper::{Method, Request, Response, Uri};
-use hyper_util::rt::TokioIo;
 use metadata::config::TlsSettings;
 use percent_encoding::percent_decode_str;
 use sasl::{Fetch, Fetched, Wanted};
 use tls::Tls;
 use tokio::task::spawn_blocking;
 
-use crate::dial::dial;
-use crate::stream::Stream;
+use crate::http::{self, in_time};
 
 /// So long may it take until all has come.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -37,18 +32,10 @@ pub fn fetcher() -> Fetch {
 }
 
 async fn fetch(wanted: Wanted, patience: Duration) -> Fetched {
-    let fetched = async {
-        match wanted.url.strip_prefix("file:") {
-            Some(path) => from_file(path).await,
-            None => by_http(&wanted, patience).await,
-        }
-    };
-    in_time(patience, fetched).await?
-}
-
-async fn in_time<T>(patience: Duration, what: impl Future<Output = T>) -> Result<T, String> {
-    let silent = |_| format!("nothing came within {} s", patience.as_secs_f32());
-    tokio::time::timeout(patience, what).await.map_err(silent)
+    match wanted.url.strip_prefix("file:") {
+        Some(path) => in_time(patience, from_file(path)).await?,
+        None => by_http(&wanted, patience).await,
+    }
 }
 
 /// `file:/path`, `file:///path`, or with `localhost` between the slashes.
@@ -83,28 +70,12 @@ async fn by_http(wanted: &Wanted, patience: Duration) -> Fetched {
     let port = authority.port_u16().unwrap_or(if is_secure { 443 } else { 80 });
     // An IPv6 address stands in brackets there.
     let host = authority.host().trim_start_matches('[').trim_end_matches(']');
-    let stream = dial(host, port, patience)
-        .await
-        .map_err(|error| error.to_string())?;
-    let stream = match is_secure {
-        false => Stream::Plain(stream),
-        true => {
-            let tls = opened(wanted.tls.clone()).await?;
-            let protected = Stream::protect(stream, host, &tls).await;
-            protected.map_err(|error| tls::reason(&error))?.0
-        }
+    let tls = match is_secure {
+        false => None,
+        true => Some(opened(wanted.tls.clone()).await?),
     };
     let request = request(wanted, &url).map_err(|error| error.to_string())?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
-        .await
-        .map_err(|error| in_words(&error))?;
-    // It ends with the answer, or when nobody waits for that any more.
-    tokio::spawn(connection);
-    let response = sender
-        .send_request(request)
-        .await
-        .map_err(|error| in_words(&error))?;
-    answer(response).await
+    answer(http::ask((host, port), tls.as_ref(), request, patience, BYTES_MAX).await?)
 }
 
 async fn opened(settings: Option<TlsSettings>) -> Result<Arc<Tls>, String> {
@@ -115,7 +86,7 @@ async fn opened(settings: Option<TlsSettings>) -> Result<Arc<Tls>, String> {
     opened.map_err(|error| error.to_string())
 }
 
-fn request(wanted: &Wanted, url: &Uri) -> hyper::http::Result<Request<Full<Bytes>>> {
+fn request(wanted: &Wanted, url: &Uri) -> hyper::http::Result<Request<Bytes>> {
     let path = url.path_and_query().map_or("/", |path| path.as_str());
     let host = url.authority().map_or("", |authority| authority.as_str());
     let mut request = Request::builder()
@@ -128,7 +99,7 @@ fn request(wanted: &Wanted, url: &Uri) -> hyper::http::Result<Request<Full<Bytes
         request = request.header(AUTHORIZATION, basic);
     }
     match &wanted.form {
-        None => request.body(Full::default()),
+        None => request.body(Bytes::new()),
         Some(form) => request
             .method(Method::POST)
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
@@ -136,7 +107,7 @@ fn request(wanted: &Wanted, url: &Uri) -> hyper::http::Result<Request<Full<Bytes
     }
 }
 
-async fn answer(response: Response<Incoming>) -> Fetched {
+fn answer(response: Response<Bytes>) -> Fetched {
     let status = response.status();
     if status.is_redirection() {
         let there = response.headers().get(LOCATION).map(HeaderValue::as_bytes);
@@ -146,9 +117,7 @@ async fn answer(response: Response<Incoming>) -> Fetched {
             "it has moved to {there:.TOLD_MAX$}; give that address instead"
         ));
     }
-    let content = Limited::new(response.into_body(), BYTES_MAX).collect().await;
-    let content = content.map_err(|error| format!("the answer does not come whole: {error}"))?;
-    let content = content.to_bytes();
+    let content = response.into_body();
     match status.is_success() {
         true => Ok(content),
         false => {
@@ -156,14 +125,6 @@ async fn answer(response: Response<Incoming>) -> Fetched {
             let why: String = why.chars().take(TOLD_MAX).collect();
             Err(format!("it answers {status} {}", why.trim().escape_debug()))
         }
-    }
-}
-
-/// What hyper says of an error leaves out why.
-fn in_words(error: &hyper::Error) -> String {
-    match std::error::Error::source(error) {
-        Some(source) => format!("{error}: {source}"),
-        None => error.to_string(),
     }
 }
 

@@ -24,13 +24,13 @@ pub struct Bound {
     addresses: Vec<SocketAddr>,
 }
 
-/// Binds a port at every address that `host` has on this machine; without a host at every address that there is. Port 0 is
-/// any that is free.
+/// Binds a port at every address that `host` has on this machine; without a host, or with `::`, at every address that there is.
+/// Port 0 is any that is free.
 ///
 /// # Errors
 /// The system's: the port is taken at one of them, the name means nothing, no address is this machine's.
 pub fn bind(host: Option<&str>, port: u16) -> io::Result<Bound> {
-    let Some(host) = host else {
+    let Some(host) = host.filter(|host| *host != "::") else {
         let everywhere = |ip: IpAddr| bound(&[SocketAddr::new(ip, port)]);
         // A machine without IPv6 has the second only.
         return match everywhere(Ipv6Addr::UNSPECIFIED.into()) {

@@ -1,0 +1,65 @@
+//! One request by HTTP or HTTPS, on a connection of its own.
+//!
+//! What must never be in it: a second try, or what an answer means.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::body::Bytes;
+use hyper::client::conn::http1;
+pub use hyper::{Method, Request, Response, StatusCode};
+use hyper_util::rt::TokioIo;
+use tls::Tls;
+
+use crate::dial::dial;
+use crate::stream::Stream;
+
+/// The whole answer to a request, whatever its status.
+///
+/// # Errors
+/// Why none came within `patience` and `bytes_max`, for people.
+pub async fn ask(
+    (host, port): (&str, u16),
+    tls: Option<&Arc<Tls>>,
+    request: Request<Bytes>,
+    patience: Duration,
+    bytes_max: usize,
+) -> Result<Response<Bytes>, String> {
+    let asking = async {
+        let stream = dial(host, port, patience)
+            .await
+            .map_err(|error| error.to_string())?;
+        let stream = match tls {
+            None => Stream::Plain(stream),
+            Some(tls) => {
+                let protected = Stream::protect(stream, host, tls).await;
+                protected.map_err(|error| tls::reason(&error))?.0
+            }
+        };
+        let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
+            .await
+            .map_err(|error| in_words(&error))?;
+        // It ends with the answer, or when nobody waits for that any more.
+        tokio::spawn(connection);
+        let response = sender.send_request(request.map(Full::new)).await;
+        let (head, content) = response.map_err(|error| in_words(&error))?.into_parts();
+        let content = Limited::new(content, bytes_max).collect().await;
+        let content = content.map_err(|error| format!("the answer does not come whole: {error}"))?;
+        Ok(Response::from_parts(head, content.to_bytes()))
+    };
+    in_time(patience, asking).await?
+}
+
+pub(crate) async fn in_time<T>(patience: Duration, what: impl Future<Output = T>) -> Result<T, String> {
+    let silent = |_| format!("nothing came within {} s", patience.as_secs_f32());
+    tokio::time::timeout(patience, what).await.map_err(silent)
+}
+
+/// What hyper says of an error leaves out why.
+fn in_words(error: &hyper::Error) -> String {
+    match std::error::Error::source(error) {
+        Some(source) => format!("{error}: {source}"),
+        None => error.to_string(),
+    }
+}
