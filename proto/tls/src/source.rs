@@ -2,6 +2,8 @@
 
 use std::fmt;
 use std::hash::{DefaultHasher, Hasher};
+use std::io;
+use std::path::{Path, PathBuf};
 
 use host::FileMark;
 use metadata::config::{Store, StoreType, TlsSettings};
@@ -12,6 +14,10 @@ use crate::store::Passwords;
 /// Far above any store of keys and certificates.
 const BYTES_MAX: u64 = 16 << 20;
 
+/// A key store may be a folder with these, as Kubernetes mounts a Secret of the type `kubernetes.io/tls`.
+const OF_A_SECRET: [&str; 2] = ["tls.key", "tls.crt"];
+
+type Marks = Vec<(PathBuf, FileMark)>;
 type Read<T> = fn(&Place, StoreType, &[u8], &Passwords) -> Result<T, TlsError>;
 
 /// A store that may be replaced, and what is made of it.
@@ -20,7 +26,7 @@ pub(crate) struct Source<T> {
     store: Store,
     passwords: Passwords,
     read: Read<T>,
-    mark: Option<FileMark>,
+    marks: Option<Marks>,
     /// Which content is in use, and which was read last. The contents themselves would be secrets lying about.
     used: u64,
     seen: u64,
@@ -48,7 +54,7 @@ impl<T> Source<T> {
                 key: settings.key_password.clone(),
             },
             read,
-            mark: None,
+            marks: None,
             used: 0,
             seen: 0,
             found: None,
@@ -98,20 +104,25 @@ impl<T> Source<T> {
         let Store::File { path, store_type, .. } = &self.store else {
             return;
         };
-        let is_still = |before: &FileMark| FileMark::of(path).is_ok_and(|mark| mark.is_still(before));
-        if self.mark.as_ref().is_some_and(is_still) {
+        let is_still =
+            |(path, before): &(PathBuf, FileMark)| FileMark::of(path).is_ok_and(|mark| mark.is_still(before));
+        if self
+            .marks
+            .as_ref()
+            .is_some_and(|marks| marks.iter().all(is_still))
+        {
             return;
         }
-        let (bytes, mark) = match host::read_marked(path, BYTES_MAX) {
+        let (bytes, marks) = match content(path, self.place.purpose) {
             Ok(read) => read,
             Err(error) => {
-                self.mark = None;
+                self.marks = None;
                 self.seen = 0;
                 self.found = Some(Err(self.place.wrong(error)));
                 return;
             }
         };
-        self.mark = Some(mark);
+        self.marks = Some(marks);
         let content = fingerprint(&bytes);
         if content == self.used {
             self.found = None;
@@ -130,6 +141,28 @@ impl<T> fmt::Debug for Source<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Source({})", self.place)
     }
+}
+
+/// All that a store holds, and the state of each file that it was read from.
+fn content(path: &Path, purpose: Purpose) -> io::Result<(Vec<u8>, Marks)> {
+    match host::read_marked(path, BYTES_MAX) {
+        Err(error) if error.kind() == io::ErrorKind::IsADirectory && purpose == Purpose::Key => {}
+        read => return read.map(|(bytes, mark)| (bytes, vec![(path.to_owned(), mark)])),
+    }
+    let (mut all, mut marks) = (Vec::new(), Vec::new());
+    for name in OF_A_SECRET {
+        let file = path.join(name);
+        let missing = |error| {
+            io::Error::other(format!(
+                "a directory must hold tls.key and tls.crt; {name}: {error}"
+            ))
+        };
+        let (bytes, mark) = host::read_marked(&file, BYTES_MAX).map_err(missing)?;
+        all.extend(bytes);
+        all.push(b'\n');
+        marks.push((file, mark));
+    }
+    Ok((all, marks))
 }
 
 /// Never zero, which stands for nothing read.

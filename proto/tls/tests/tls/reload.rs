@@ -214,3 +214,24 @@ fn no_session_outlives_the_trust_in_it() {
         assert!(crate::reasons::connect(&client, &node).contains("issued by none"));
     }
 }
+
+#[test]
+fn a_key_store_may_be_a_mounted_secret_and_half_of_a_new_one_is_not_taken() {
+    let (desk, shop) = (Desk::new(), Authority::new("shop"));
+    let (first, second) = (server(&shop), server(&shop));
+    let (secret, trusted) = (desk.path(""), desk.write("ca.crt", shop.pem()));
+    desk.write("tls.key", first.key.trim_end());
+    let refused = Tls::open(&of_files(&secret, &trusted)).unwrap_err().to_string();
+    assert!(refused.contains("tls.crt: No such file"), "{refused}");
+    desk.write("tls.crt", &first.certificate);
+    let node = open(&secret, &trusted);
+    let before = node.server().unwrap();
+
+    desk.write("tls.key", &second.key);
+    node.refresh();
+    assert!(node.trouble().is_some() && Arc::ptr_eq(&before, &node.server().unwrap()));
+    desk.write("tls.crt", &second.certificate);
+    node.refresh();
+    assert!(node.trouble().is_none() && !Arc::ptr_eq(&before, &node.server().unwrap()));
+    assert!(meet(&end(&first, &shop.pem()), &node, "localhost").is_connected());
+}
