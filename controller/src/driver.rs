@@ -302,10 +302,17 @@ impl Shell {
     }
 
     async fn propose(&mut self, term: Term, base_offset: MetadataOffset, batch: Bytes) {
+        let (clock, metrics, began) = (self.clock.clone(), self.metrics.clone(), self.clock.now());
         let outcome: Outcome = self.quorum.propose(term, batch).await;
         self.outcomes.push(Box::pin(async move {
             match outcome.await {
-                Ok(()) => None,
+                Ok(()) => {
+                    let now = clock.now();
+                    metrics
+                        .commit_ms
+                        .note(now, now.since(began).as_secs_f64() * 1_000.0);
+                    None
+                }
                 Err(refused) => {
                     tracing::debug!(%term, %base_offset, %refused, "proposal refused");
                     Some((term, base_offset))
@@ -324,6 +331,11 @@ impl Shell {
         match published.application {
             Application::Applied => {
                 self.metrics.applied(&published.delta);
+                let records = match self.led {
+                    Some(_) => &self.metrics.appended,
+                    None => &self.metrics.fetched,
+                };
+                records.note(self.clock.now(), published.batch.records.len() as f64);
                 if self.active.borrow().is_some() {
                     announce::changes(&self.published.image(), &published.delta);
                 }

@@ -238,6 +238,7 @@ struct Watching {
 fn watch(settings: &ControllerSettings, clock: Arc<dyn Clock>) -> Result<Watching, StartError> {
     let metrics = ControllerMetrics::new(clock.clone());
     let watch = Arc::new(Watch::new(metrics.clone(), clock, settings.idle_interval));
+    metrics.metrics.readiness_of(Arc::downgrade(&watch));
     let endpoint = match &settings.metrics {
         None => None,
         Some(MetricsListener { host, port }) => {

@@ -2827,6 +2827,21 @@ pub mod admin_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RecoverRequest {
+    /// Otherwise it is only told what would be done.
+    #[prost(bool, tag = "1")]
+    pub execute: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RecoverReply {
+    /// Whose log goes on.
+    #[prost(int32, tag = "1")]
+    pub survivor: i32,
+    /// Who has another directory than the one that had the vote.
+    #[prost(int32, repeated, tag = "2")]
+    pub lost: ::prost::alloc::vec::Vec<i32>,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Addressed {
     #[prost(string, tag = "1")]
@@ -2932,7 +2947,7 @@ pub mod quorum_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Between controllers only. Payloads are the consensus library's own types, encoded by the quorum module; the address
+    /// Between controllers. Payloads are the consensus library's own types, encoded by the quorum module; the address
     /// around them is checked before they are decoded.
     #[derive(Debug, Clone)]
     pub struct QuorumClient<T> {
@@ -3119,6 +3134,29 @@ pub mod quorum_client {
             req.extensions_mut().insert(GrpcMethod::new("millrace.v1.Quorum", "Probe"));
             self.inner.unary(req, path, codec).await
         }
+        /// Of an operator, when most controllers have lost their data: the quorum goes on with the log of the one that is asked.
+        /// FAILED_PRECONDITION says why not.
+        pub async fn recover(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RecoverRequest>,
+        ) -> std::result::Result<tonic::Response<super::RecoverReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Quorum/Recover",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Quorum", "Recover"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -3164,8 +3202,14 @@ pub mod quorum_server {
             &self,
             request: tonic::Request<super::ProbeRequest>,
         ) -> std::result::Result<tonic::Response<super::ProbeReply>, tonic::Status>;
+        /// Of an operator, when most controllers have lost their data: the quorum goes on with the log of the one that is asked.
+        /// FAILED_PRECONDITION says why not.
+        async fn recover(
+            &self,
+            request: tonic::Request<super::RecoverRequest>,
+        ) -> std::result::Result<tonic::Response<super::RecoverReply>, tonic::Status>;
     }
-    /// Between controllers only. Payloads are the consensus library's own types, encoded by the quorum module; the address
+    /// Between controllers. Payloads are the consensus library's own types, encoded by the quorum module; the address
     /// around them is checked before they are decoded.
     #[derive(Debug)]
     pub struct QuorumServer<T> {
@@ -3448,6 +3492,49 @@ pub mod quorum_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ProbeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Quorum/Recover" => {
+                    #[allow(non_camel_case_types)]
+                    struct RecoverSvc<T: Quorum>(pub Arc<T>);
+                    impl<T: Quorum> tonic::server::UnaryService<super::RecoverRequest>
+                    for RecoverSvc<T> {
+                        type Response = super::RecoverReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RecoverRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Quorum>::recover(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RecoverSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -21,6 +21,7 @@ pub mod produce;
 pub mod producer_ids;
 pub mod proposals;
 pub mod quota;
+pub mod readiness;
 pub mod replica;
 pub mod session;
 #[cfg(test)]

@@ -147,6 +147,7 @@ impl Following {
             if let Err(status) = read_stream(&node, &address, stream, request, &sender).await {
                 debug!(%address, %status, "metadata stream ended");
                 if status.code() == tonic::Code::FailedPrecondition {
+                    node.health.is_refused(Some(status.message()));
                     node.controllers
                         .unanswered(&address, status.message(), node.now());
                 }
@@ -210,6 +211,7 @@ async fn read_stream(
     while let Some(event) = events.message().await? {
         let Some(event) = event.event else { continue };
         if let v1::follow_event::Event::Hello(hello) = &event {
+            node.health.is_refused(None);
             past_of(node).goes_back_to(hello.founding.clone()).await;
         }
         let incoming = translated(node, stream, event);

@@ -10,8 +10,11 @@ use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeMetrics};
 
 use super::idle::IdleShare;
+use super::partitions::{self, Led};
 use crate::node::Node;
 use crate::storage::hosted::Hosted;
+
+const LAST_APPLIED: &str = "kafka_server_brokermetadatametrics_last_applied_record_offset";
 
 /// Of all partitions here.
 #[derive(Default)]
@@ -29,7 +32,7 @@ struct Replicas {
 impl Replicas {
     fn count(&mut self, hosted: &Hosted) {
         let seen = hosted.seen.load();
-        let (state, min) = (&seen.assignment.state, seen.assignment.min_in_sync.0);
+        let state = &seen.assignment.state;
         self.hosted += 1;
         match seen.view.serving {
             Serving::Offline => self.offline += 1,
@@ -37,12 +40,11 @@ impl Replicas {
                 self.lag_max = self.lag_max.max(hosted.lag.load(Ordering::Relaxed));
             }
             Serving::Leader { .. } => {
-                // While replicas are being moved, those that are on their way are not missed.
-                let wanted = state.replicas.len().saturating_sub(state.adding.len());
+                let led = Led::of(&seen.assignment);
                 self.led += 1;
-                self.under_replicated += usize::from(state.in_sync.len() < wanted);
-                self.under_min += usize::from(state.in_sync.len() < min);
-                self.at_min += usize::from(state.in_sync.len() == min);
+                self.under_replicated += usize::from(led.is_under_replicated);
+                self.under_min += usize::from(led.is_under_min);
+                self.at_min += usize::from(led.is_at_min);
                 self.reassigning += usize::from(!state.adding.is_empty() || !state.removing.is_empty());
             }
         }
@@ -93,6 +95,10 @@ impl Replicas {
 /// Shows the state of a node for as long as it lives. Must be called inside the runtime that serves its connections.
 pub fn gauges(metrics: &Metrics, node: &Arc<Node>) {
     show_idle(metrics, node);
+    metrics.released_as(
+        LAST_APPLIED,
+        "kafka_server_broker_metadata_metrics_last_applied_record_offset",
+    );
     let node: Weak<Node> = Arc::downgrade(node);
     metrics.gathered(move |gathered| {
         if let Some(node) = node.upgrade() {
@@ -135,8 +141,10 @@ fn at_work(runtime: &RuntimeMetrics) -> (usize, Duration) {
 
 fn gather(node: &Node, gathered: &mut Gathered) {
     let mut replicas = Replicas::default();
-    node.partitions.each(|hosted| replicas.count(hosted));
+    let hosted = node.partitions.all();
+    hosted.iter().for_each(|hosted| replicas.count(hosted));
     replicas.show(gathered);
+    partitions::show(&hosted, gathered);
     of_dirs(node, gathered);
     gathered.gauge(
         "kafka_log_logmanager_remaininglogstorecover",
@@ -169,7 +177,7 @@ fn gather(node: &Node, gathered: &mut Gathered) {
     }
     let image = node.published.load();
     gathered.gauge(
-        "kafka_server_broker_metadata_metrics_last_applied_record_offset",
+        LAST_APPLIED,
         "The last metadata offset that answers are made from.",
         (image.image.next_offset.0 - 1) as f64,
     );

@@ -10,6 +10,7 @@ mod counts;
 mod gauges;
 mod idle;
 mod logins;
+mod partitions;
 mod requests;
 #[cfg(test)]
 mod tests;

@@ -1,10 +1,13 @@
-//! What probes are told: whether this broker serves, and if not, why.
+//! What probes are told: whether this broker serves, whether the next one may go, and if not, why.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::lifecycle::{Fencing, Phase};
+use broker_core::readiness::OutOfSync;
 use host::{Clock, Monotonic};
+use metadata::ids::BrokerId;
+use metadata::image::Image;
 use observe::{Metrics, NotReady, Watched};
 use parking_lot::Mutex;
 
@@ -73,6 +76,11 @@ struct Told {
     listens: bool,
     /// The last answer of a controller, and how long none may come before this broker counts as fenced.
     answered: Option<(Monotonic, Duration)>,
+    /// This broker, and the newest metadata. None is published before it has this process's registration, so what an earlier
+    /// process was in sync with does not count.
+    seen: Option<(BrokerId, Arc<Image>)>,
+    /// Why controllers do not let this broker follow the metadata: it cannot know then what it is in sync with.
+    refused: Option<String>,
 }
 
 impl Default for Health {
@@ -83,6 +91,8 @@ impl Default for Health {
                 recovery: None,
                 listens: false,
                 answered: None,
+                seen: None,
+                refused: None,
             }),
         }
     }
@@ -123,8 +133,26 @@ impl Health {
         self.told.lock().answered = Some((now, timeout));
     }
 
+    /// The metadata says this now.
+    pub fn sees(&self, me: BrokerId, image: Arc<Image>) {
+        self.told.lock().seen = Some((me, image));
+    }
+
+    /// A controller refuses the metadata for this reason, or gives it.
+    pub fn is_refused(&self, why: Option<&str>) {
+        self.told.lock().refused = why.map(str::to_owned);
+    }
+
+    fn out_of_sync(&self) -> Option<OutOfSync> {
+        let (me, image) = self.told.lock().seen.clone()?;
+        OutOfSync::of(&image, me)
+    }
+
     fn obstacle(&self, now: Monotonic) -> Option<String> {
         let told = self.told.lock();
+        if let Some(why) = &told.refused {
+            return Some(format!("the controllers refuse the metadata: {why}"));
+        }
         if let (State::Recovering, Some(recovery)) = (&told.state, &told.recovery)
             && 0 < recovery.left()
         {
@@ -180,6 +208,11 @@ fn show_state(metrics: &Metrics, health: Arc<Health>) {
             "1 starting, 2 recovering, 3 running, 6 handing leaderships over, 7 closing its logs.",
             f64::from(number),
         );
+        gathered.gauge(
+            "millrace_replicas_out_of_sync",
+            "Replicas here that are counted on and are not in the ISR. The broker is not ready while there are any.",
+            health.out_of_sync().map_or(0, |found| found.count) as f64,
+        );
     });
 }
 
@@ -189,6 +222,14 @@ impl Watched for Watch {
     }
 
     fn ready(&self) -> Result<(), NotReady> {
+        self.serves()?;
+        match self.health.out_of_sync() {
+            None => Ok(()),
+            Some(found) => Err(NotReady(found.to_string())),
+        }
+    }
+
+    fn serves(&self) -> Result<(), NotReady> {
         match self.health.obstacle(self.clock.now()) {
             None => Ok(()),
             Some(obstacle) => Err(NotReady(obstacle)),

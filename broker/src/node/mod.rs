@@ -213,6 +213,7 @@ impl Node {
 
     /// Makes an image the one that answers are made from.
     pub fn publish(&self, image: Arc<Image>) {
+        self.health.sees(self.id, Arc::clone(&image));
         let next_offset = image.next_offset;
         let cluster_id = Arc::clone(self.cluster_id.get_or_init(|| "".into()));
         let before = self.published.load();

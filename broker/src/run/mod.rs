@@ -182,6 +182,7 @@ fn begin(node: Arc<Node>, protection: Protection) -> Result<Running, Ending> {
 /// First of all: a probe must not take a broker that opens its logs for a dead one.
 fn be_watched(endpoint: Option<observe::Endpoint>, watch: &Arc<Watch>) {
     if let Some(endpoint) = endpoint {
+        watch.metrics.metrics.readiness_of(Arc::downgrade(watch));
         info!(address = ?endpoint.addresses(), "metrics and probes are served");
         let watched: Arc<dyn Watched> = Arc::clone(watch) as Arc<dyn Watched>;
         tokio::spawn(endpoint.serve(watched));

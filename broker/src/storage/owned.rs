@@ -134,6 +134,7 @@ impl Owned {
                 }
                 Effect::InSyncChanged { in_sync } => {
                     self.count_change(shared, in_sync.len());
+                    self.publish_role();
                     let members: Vec<i32> = in_sync.iter().map(|broker| broker.0).collect();
                     info!(partition = %self.hosted.name, ?members, "in-sync set changed");
                 }

@@ -8,6 +8,8 @@ use metadata::delta::Delta;
 use metadata::image::Partition;
 use observe::{Counter, Denials, Metrics, Times, TurnedAway};
 
+use super::recent::Recent;
+
 /// Everything that is counted.
 pub struct ControllerMetrics {
     /// By name, for the endpoint.
@@ -28,6 +30,12 @@ pub struct ControllerMetrics {
     pub queue_time: Arc<Times>,
     /// How long the driver takes for one event.
     pub processing_time: Arc<Times>,
+    /// Records that were committed while this controller led.
+    pub appended: Recent,
+    /// Those while another did.
+    pub fetched: Recent,
+    /// From a proposal to its commit.
+    pub commit_ms: Recent,
     /// Connections that were turned away.
     pub turned_away: Arc<TurnedAway>,
     /// What clients of brokers asked for and may not do.
@@ -51,15 +59,16 @@ impl ControllerMetrics {
         let of = |kind: &str, name: &str, help: &str| {
             metrics.counter(&format!("kafka_controller_{kind}_{name}"), help)
         };
-        let of_controller = |name: &str, help: &str| of("kafkacontroller", name, help);
+        let of_controller = |name: &str, help: &str| {
+            let name = format!("kafka_controller_kafkacontroller_{name}");
+            metrics.released_as(&name, &format!("{name}_total"));
+            metrics.counter(&name, help)
+        };
         let times = |name: &str, help: &str| {
             metrics.times(&format!("kafka_controller_controllereventmanager_{name}"), help)
         };
         Arc::new(ControllerMetrics {
-            new_active: of_controller(
-                "newactivecontrollerscount_total",
-                "Controllers that became active.",
-            ),
+            new_active: of_controller("newactivecontrollerscount", "Controllers that became active."),
             unclean_elections: of(
                 "controllerstats",
                 "uncleanleaderelections_total",
@@ -70,13 +79,13 @@ impl ControllerMetrics {
                 "electionfromeligibleleaderreplicas_total",
                 "Elections of replicas that were not in sync, yet known to hold all committed records.",
             ),
-            commands: of_controller("eventqueueoperationsstartedcount_total", "Commands begun."),
+            commands: of_controller("eventqueueoperationsstartedcount", "Commands begun."),
             errors: of_controller(
-                "metadataerrorcount_total",
+                "metadataerrorcount",
                 "Decisions that failed, and records that cannot be replayed.",
             ),
             silent_brokers: of_controller(
-                "timedoutbrokerheartbeatcount_total",
+                "timedoutbrokerheartbeatcount",
                 "Brokers given up because they were silent, their stream broke, or they left without being let go.",
             ),
             queue_time: times(
@@ -87,6 +96,9 @@ impl ControllerMetrics {
                 "eventqueueprocessingtimems",
                 "How long the driver takes for one event, in milliseconds.",
             ),
+            appended: Recent::default(),
+            fetched: Recent::default(),
+            commit_ms: Recent::default(),
             turned_away: Arc::new(TurnedAway::new(&metrics, Arc::clone(&clock))),
             denials: Arc::new(Denials::new(&metrics, Arc::clone(&clock))),
             applied_at: AtomicU64::new(clock.now().0),

@@ -6,6 +6,7 @@ use metadata::image::{Broker, Image, Partition};
 use observe::{Gathered, Metrics};
 
 use super::counted::ControllerMetrics;
+use super::raft;
 use crate::services::Desk;
 use crate::space::Space;
 
@@ -37,12 +38,13 @@ impl Partitions {
 pub fn gauges(metrics: &Arc<ControllerMetrics>, desk: &Arc<Desk>) {
     let (counts, desk): (_, Weak<Desk>) = (Arc::downgrade(metrics), Arc::downgrade(desk));
     let registry: &Metrics = &metrics.metrics;
+    raft::keep_released_names(registry);
     registry.gathered(move |gathered| {
         if let (Some(metrics), Some(desk)) = (counts.upgrade(), desk.upgrade()) {
             let image = desk.published.image();
             of_cluster(&image, gathered);
             of_controller(&metrics, &desk, &image, gathered);
-            of_quorum(&desk, &image, gathered);
+            raft::show(&metrics, &desk, &image, gathered);
         }
     });
 }
@@ -137,44 +139,5 @@ fn of_controller(metrics: &ControllerMetrics, desk: &Desk, image: &Image, gather
     );
     for (name, help, value) in rows {
         gathered.gauge(&format!("kafka_controller_kafkacontroller_{name}"), help, value);
-    }
-}
-
-fn of_quorum(desk: &Desk, image: &Image, gathered: &mut Gathered) {
-    let standing = desk.quorum.standing();
-    let leader = standing.leader.as_ref().map_or(-1, |(id, _)| id.0);
-    let rows = [
-        (
-            "current_leader",
-            "The controller that leads the quorum; -1 where none is known.",
-            f64::from(leader),
-        ),
-        ("current_epoch", "The newest term.", standing.term.0 as f64),
-        (
-            "log_end_offset",
-            "Entries in the replicated log of this controller.",
-            standing.log_end as f64,
-        ),
-        (
-            "high_watermark",
-            "Metadata offsets that are committed.",
-            image.next_offset.0 as f64,
-        ),
-        (
-            "number_of_voters",
-            "Controllers with a vote.",
-            desk.quorum.members().iter().filter(|member| member.votes).count() as f64,
-        ),
-    ];
-    for (name, help, value) in rows {
-        gathered.gauge(&format!("kafka_server_raft_metrics_{name}"), help, value);
-    }
-    for role in ["leader", "follower", "candidate", "learner"] {
-        gathered.gauge_of(
-            "kafka_server_raft_metrics_current_state",
-            "1 at the role of this controller in the quorum.",
-            &[("state", role)],
-            f64::from(u8::from(standing.role.as_str() == role)),
-        );
     }
 }

@@ -5,6 +5,8 @@
 
 mod counted;
 mod gauges;
+mod raft;
+mod recent;
 #[cfg(test)]
 mod tests;
 mod watched;

@@ -1,4 +1,4 @@
-//! What probes are told: whether this controller takes part in a quorum that makes progress, and if not, why.
+//! What probes are told: whether this controller has its vote and the log of a quorum that makes progress, and if not, why.
 
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use host::Clock;
 use observe::{NotReady, Watched};
 
 use super::counted::ControllerMetrics;
-use crate::quorum::Role;
+use crate::quorum::Lack;
 use crate::services::Desk;
 use crate::space::Space;
 
@@ -81,18 +81,24 @@ impl Watch {
                 "leader of term {term}, and not active: no majority has answered lately"
             ));
         }
-        if standing.role == Role::Learner {
+        let lacks = desk.quorum.lack();
+        if lacks == Some(Lack::Vote) {
             return Some("learner: it has no vote yet".into());
         }
         if let Some(lack) = lack(desk.inbox.space()) {
             return Some(format!("{role}: the disk of the metadata log is {lack}"));
         }
         let silent = self.clock.now().since(self.metrics.applied_at());
-        let expected = self.idle_interval? * MISSED_MAX;
-        (expected.max(SILENCE_MIN) < silent).then(|| {
-            let silent_ms = silent.as_millis();
-            format!("{role}: nothing was committed for {silent_ms} ms")
-        })
+        if self
+            .idle_interval
+            .is_some_and(|idle| (idle * MISSED_MAX).max(SILENCE_MIN) < silent)
+        {
+            return Some(format!(
+                "{role}: nothing was committed for {} ms",
+                silent.as_millis()
+            ));
+        }
+        lacks.map(|_| format!("{role}: it has not caught up with a leader"))
     }
 }
 

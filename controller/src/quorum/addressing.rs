@@ -46,8 +46,8 @@ pub struct Addressing {
     dial: Dial,
     /// Ids that somebody else claimed.
     impostors: Mutex<BTreeSet<i32>>,
-    /// Peers that refused a message because another incarnation lives there now.
-    replaced: Mutex<BTreeSet<u64>>,
+    /// Peers with a directory that a message was meant for, and where another one lives now.
+    replaced: Mutex<BTreeSet<(u64, String)>>,
     /// Peers that did not let this node in, and why: each is told once.
     closed: Mutex<BTreeSet<(u64, String)>>,
     /// What each directory of a peer acknowledged to this process. A directory that has less later was put back.
@@ -266,9 +266,10 @@ impl Addressing {
             .map(|error| error.to_string())
     }
 
-    /// Notes what a peer said when it refused a message.
-    pub fn note_refusal(&self, target: u64, why: &str) {
-        if why.starts_with(ANOTHER_INCARNATION) && self.replaced.lock().insert(target) {
+    /// Notes what a peer said when it refused a message for a directory.
+    pub fn note_refusal(&self, target: u64, directory: &str, why: &str) {
+        if why.starts_with(ANOTHER_INCARNATION) && self.replaced.lock().insert((target, directory.to_owned()))
+        {
             tracing::warn!(
                 controller = target,
                 why,
@@ -291,9 +292,10 @@ impl Addressing {
         }
     }
 
-    /// Peers that live on another disk than the membership says; the list starts anew.
-    pub fn take_replaced(&self) -> BTreeSet<u64> {
-        std::mem::take(&mut *self.replaced.lock())
+    /// Whether a peer was found on another disk than this one since it was last asked. Refusals that were on their way while it
+    /// was taken back are about the disk before: to go by them would take the vote from a controller that has said it is ready.
+    pub fn take_replaced(&self, id: u64, directory: &str) -> bool {
+        self.replaced.lock().remove(&(id, directory.to_owned()))
     }
 }
 
@@ -377,6 +379,15 @@ mod tests {
             me.refuse(&node(1, "one", None).address(2, "two", Vec::new()))
                 .is_some()
         );
+    }
+
+    #[test]
+    fn a_late_refusal_for_the_disk_before_says_nothing_of_the_new_one() {
+        let (leader, back) = (node(1, "one", Some("ours")), node(2, "new", None));
+        let why = back.refuse(&leader.address(2, "old", Vec::new())).unwrap();
+        leader.note_refusal(2, "old", &why);
+        assert!(!leader.take_replaced(2, "new"));
+        assert!(leader.take_replaced(2, "old"));
     }
 
     #[test]

@@ -76,7 +76,7 @@ impl Quorum {
     }
 
     /// The last entry of this member's log.
-    async fn last(&self) -> Option<LogId> {
+    pub(super) async fn last(&self) -> Option<LogId> {
         // It is in memory, and can always be asked.
         self.store.clone().get_log_state().await.ok()?.last_log_id
     }

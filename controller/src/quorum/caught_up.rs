@@ -6,7 +6,8 @@ use openraft::ServerState;
 
 use super::types::{Metrics, TypeConfig, position};
 
-type Heard = openraft::alias::InstantOf<TypeConfig>;
+/// A moment, on the clock of the consensus library.
+pub type Heard = openraft::alias::InstantOf<TypeConfig>;
 
 /// What the leader remembers of its followers from one look to the next.
 #[derive(Debug, Default)]

@@ -28,7 +28,7 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(120);
 /// What a controller is in the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Place {
-    Voter,
+    Voter(Peer),
     Learner(Peer),
     Outside,
 }
@@ -111,14 +111,35 @@ impl Quorum {
             if !self.leads_live_quorum(None) {
                 continue;
             }
-            let replaced = self.addressing.take_replaced();
+            self.finish_change().await;
             for id in self.addressing.voters().keys().copied() {
-                let moved = replaced.contains(&id);
                 let place = self.place_of(id);
-                if (moved || place != Place::Voter) && self.leads_live_quorum(Some(id)) {
+                let moved = match &place {
+                    Place::Voter(peer) | Place::Learner(peer) => {
+                        self.addressing.take_replaced(id, &peer.directory)
+                    }
+                    Place::Outside => false,
+                };
+                if (moved || !matches!(place, Place::Voter(_))) && self.leads_live_quorum(Some(id)) {
                     self.take_back(id, place, moved).await;
                 }
             }
+        }
+    }
+
+    /// A change of the voters has two entries. Where the lead was lost between them nobody writes the second, and until then
+    /// the old voters need a majority as well as the new ones: of two old ones neither could go.
+    async fn finish_change(&self) {
+        let known = self.raft.metrics().borrow_watched().membership_config.clone();
+        if known.membership().get_joint_config().len() < 2 {
+            return;
+        }
+        let second = self
+            .raft
+            .change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false);
+        // Otherwise the next look finds it open again.
+        if let Ok(Ok(_)) = tokio::time::timeout(REPAIR_INTERVAL, second).await {
+            tracing::info!("a change of the voters that was left halfway is finished");
         }
     }
 
@@ -126,10 +147,8 @@ impl Quorum {
         let metrics = self.raft.metrics();
         let seen = metrics.borrow_watched();
         let membership = seen.membership_config.membership();
-        if membership.voter_ids().any(|voter| voter == id) {
-            return Place::Voter;
-        }
         match membership.get_node(&id) {
+            Some(peer) if membership.voter_ids().any(|voter| voter == id) => Place::Voter(peer.clone()),
             Some(peer) => Place::Learner(peer.clone()),
             None => Place::Outside,
         }
@@ -162,7 +181,7 @@ impl Quorum {
         let only = BTreeSet::from([id]);
         let change = async {
             match place {
-                Place::Voter => {
+                Place::Voter(_) => {
                     let removal = ChangeMembers::RemoveVoters(only.clone());
                     self.raft.change_membership(removal, false).await?;
                 }

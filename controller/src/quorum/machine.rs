@@ -92,10 +92,9 @@ impl Machine {
         self.since_snapshot.clone()
     }
 
-    fn hand_on(&self, committed: Committed) -> io::Result<()> {
-        self.driver
-            .send(committed)
-            .map_err(|_| io::Error::other("the driver has ended"))
+    fn hand_on(&self, committed: Committed) {
+        // The driver ends a moment before the quorum when the node stops. If it ends otherwise, the node does too.
+        let _ = self.driver.send(committed);
     }
 
     fn meta(&self) -> SnapshotMeta {
@@ -135,7 +134,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
                 position: position(Some(entry.log_id)),
                 term: entry.log_id.leader_id.term,
                 batch,
-            })?;
+            });
             self.applied = Some(entry.log_id);
             if let Some(responder) = responder {
                 responder.send(());
@@ -147,7 +146,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
     async fn get_snapshot_builder(&mut self) -> Builder {
         let (tx, captured) = oneshot::channel();
         // A driver that has ended shows when the snapshot is built.
-        let _ = self.hand_on(Committed::Capture(tx));
+        self.hand_on(Committed::Capture(tx));
         Builder {
             meta: self.meta(),
             captured: Some(captured),
@@ -168,7 +167,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         let adopting = move |snapshots: &Snapshots| snapshots.adopt(&named, &incoming);
         let file = self.snapshots.patiently(adopting).await?;
         let position = position(meta.last_log_id);
-        self.hand_on(Committed::Replaced { position, dump })?;
+        self.hand_on(Committed::Replaced { position, dump });
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         *self.current.lock() = Some((meta.clone(), file));

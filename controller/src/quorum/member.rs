@@ -16,9 +16,9 @@ use parking_lot::Mutex;
 use tokio::sync::{RwLock, RwLockReadGuard, mpsc};
 
 use super::addressing::Addressing;
-use super::caught_up::CaughtUp;
+use super::caught_up::{CaughtUp, Heard};
 use super::machine::{Committed, Machine};
-use super::network::Network;
+use super::network::{Network, Traffic};
 use super::opened::Opened;
 use super::snapshots::{Dump, Snapshots};
 use super::store::LogStore;
@@ -65,6 +65,10 @@ pub struct Quorum {
     pub(super) timing: Timing,
     pub(super) entropy: Arc<dyn Entropy>,
     pub(super) caught_up: Mutex<CaughtUp>,
+    /// When this member last held everything that its leader had committed.
+    pub(super) filled_at: Mutex<Option<Heard>>,
+    /// What it has said to the others, and heard in answer.
+    pub traffic: Arc<Traffic>,
     pub(super) suffrage: Suffrage,
     /// Whether calls of other controllers still reach the consensus core. Read-held while one does.
     takes_part: RwLock<bool>,
@@ -91,7 +95,8 @@ impl Quorum {
         } = opened;
         let (machine, dump) = Machine::new(snapshots.clone(), newest, committed);
         let position = position(machine.snapshot_end());
-        let network = Network::new(addressing.clone(), snapshots.clone());
+        let traffic = Arc::<Traffic>::default();
+        let network = Network::new(addressing.clone(), snapshots.clone(), traffic.clone());
         let since_snapshot = machine.since_snapshot();
         let config = Arc::new(config(timing).map_err(io::Error::other)?);
         let starting = Raft::new(addressing.me(), config, network, store.clone(), machine);
@@ -107,6 +112,8 @@ impl Quorum {
             timing,
             entropy,
             caught_up: Mutex::default(),
+            filled_at: Mutex::default(),
+            traffic,
             suffrage,
             takes_part: RwLock::new(true),
         };

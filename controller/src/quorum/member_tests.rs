@@ -476,3 +476,41 @@ impl Member {
             .expect("the log is purged behind a snapshot");
     }
 }
+
+/// A leader that is deposed between the two entries of a change leaves two sets of voters, and each needs a majority.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_of_the_voters_that_was_left_halfway_is_finished() {
+    let trio = Trio::start().await;
+    trio.commit("first".into()).await;
+    let (leader, _) = trio.leader().await;
+    let left = (leader + 1) % 3;
+    let quorum = &trio.members[leader].as_ref().unwrap().quorum;
+    let removal = openraft::ChangeMembers::RemoveVoters([left as u64].into());
+    let before = quorum.raft.metrics().borrow_watched().membership_config.clone();
+    // The second entry is proposed by whoever waits for the first.
+    assert!(futures::FutureExt::now_or_never(quorum.raft.change_membership(removal, true)).is_none());
+
+    let waiting = quorum.raft.wait(Some(PATIENCE));
+    let is_whole = |seen: &super::types::Metrics| {
+        let now = &seen.committed_membership_config;
+        now.log_id() != before.log_id() && now.membership() == before.membership()
+    };
+    waiting.metrics(is_whole, "all three vote again").await.unwrap();
+}
+
+/// As between the end of the driver and that of the quorum, when a node stops while another leads.
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_committed_after_the_driver_has_ended_is_no_fault() {
+    let mut trio = Trio::start().await;
+    let driver = trio.members[0].as_mut().unwrap().tasks.remove(0);
+    driver.abort();
+    assert!(driver.await.is_err());
+    trio.commit("late".into()).await;
+    trio.members[1].as_ref().unwrap().has(1).await;
+    let raft = &trio.members[0].as_ref().unwrap().quorum.raft;
+    let end = trio.members[1].as_ref().unwrap().quorum.store.next_index();
+    raft.wait(Some(PATIENCE))
+        .applied_index_at_least(Some(end - 1), "it goes on")
+        .await
+        .unwrap();
+}

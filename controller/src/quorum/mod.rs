@@ -5,7 +5,8 @@
 //! are what they need when a disk fails them; `store` is the log, `machine` what is committed,
 //! `snapshots` its short form; `network`, `append_stream` and `service` are the ends of the wire between controllers;
 //! `addressing` says who may speak, `suffrage`, `doubt` and `campaign` whether this member may vote; `probing` asks others
-//! outside of the log; `founding` starts a cluster and repairs its membership; `standing` tells how things are.
+//! outside of the log; `founding` starts a cluster and repairs its membership, `recovery` does when the majority is lost;
+//! `standing` tells how things are, `readiness` whether others can count on this member.
 //!
 //! Must not leave: Raft indexes, and any type of the libraries. Must not enter: what a batch means.
 
@@ -24,6 +25,8 @@ mod member;
 mod network;
 mod opened;
 mod probing;
+mod readiness;
+mod recovery;
 pub mod reserve;
 mod service;
 pub mod sled_backend;
@@ -52,6 +55,7 @@ pub use machine::{Capture, Committed};
 pub use member::{ENTRIES_KEPT, NotProposed, Outcome, Quorum, Timing};
 pub use opened::{Layout, Opened};
 pub use probing::{others_lead, put_back, who_answers};
+pub use readiness::Lack;
 pub use service::server;
 pub use snapshots::Dump;
 pub use standing::{Member, Progress, Role, Standing};

@@ -7,8 +7,10 @@
 use std::collections::HashMap;
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures::StreamExt;
 use millrace_proto::v1::quorum_client::QuorumClient;
 use millrace_proto::v1::{Acknowledged, Addressed, Answer, SnapshotChunk};
 use net::Patience;
@@ -56,20 +58,53 @@ enum Purpose {
     Snapshot,
 }
 
+/// What went to other controllers, and what came back.
+#[derive(Debug, Default)]
+pub struct Traffic {
+    /// Appends, heartbeats, questions for votes, pieces of snapshots.
+    pub requests: Messages,
+    /// Their answers.
+    pub responses: Messages,
+}
+
+/// Counts messages of one direction.
+#[derive(Debug, Default)]
+pub struct Messages {
+    count: AtomicU64,
+    bytes: AtomicU64,
+}
+
+impl Messages {
+    fn note(&self, payload: &[u8]) {
+        self.count.fetch_add(1, Ordering::Relaxed);
+        self.bytes.fetch_add(payload.len() as u64, Ordering::Relaxed);
+    }
+
+    /// How many there were, and the bytes of their payloads.
+    pub fn so_far(&self) -> (u64, u64) {
+        (
+            self.count.load(Ordering::Relaxed),
+            self.bytes.load(Ordering::Relaxed),
+        )
+    }
+}
+
 /// Makes connections to peers; those with one purpose to one address share a channel.
 #[derive(Clone)]
 pub struct Network {
     addressing: Arc<Addressing>,
     snapshots: Snapshots,
+    traffic: Arc<Traffic>,
     channels: Arc<Mutex<HashMap<(Purpose, String), Channel>>>,
 }
 
 impl Network {
     /// A network in the name of this node.
-    pub fn new(addressing: Arc<Addressing>, snapshots: Snapshots) -> Network {
+    pub fn new(addressing: Arc<Addressing>, snapshots: Snapshots, traffic: Arc<Traffic>) -> Network {
         Network {
             addressing,
             snapshots,
+            traffic,
             channels: Arc::default(),
         }
     }
@@ -84,6 +119,7 @@ impl Network {
             client: client(self.channel(purpose, address)),
             addressing: self.addressing.clone(),
             snapshots: self.snapshots.clone(),
+            traffic: self.traffic.clone(),
             stream: None,
         }
     }
@@ -128,6 +164,7 @@ pub struct Connection {
     client: QuorumClient<Channel>,
     addressing: Arc<Addressing>,
     snapshots: Snapshots,
+    traffic: Arc<Traffic>,
     /// None until something is to be appended, and after a failure.
     stream: Option<AppendStream>,
 }
@@ -138,12 +175,14 @@ impl Connection {
     fn addressed<T: Serialize>(&self, tag: Option<u8>, message: &T) -> Result<Addressed, Failure> {
         let mut payload: Vec<u8> = tag.into_iter().collect();
         payload.extend(postcard::to_allocvec(message).map_err(|error| broken(&error))?);
+        self.traffic.requests.note(&payload);
         Ok(self.addressing.address(self.target, &self.directory, payload))
     }
 
     fn payload<T: DeserializeOwned>(&self, answer: Answer) -> Result<T, Failure> {
+        self.traffic.responses.note(&answer.payload);
         if let Some(why) = answer.misdirected {
-            self.addressing.note_refusal(self.target, &why);
+            self.addressing.note_refusal(self.target, &self.directory, &why);
             return Err(unreachable(&why));
         }
         postcard::from_bytes(&answer.payload).map_err(|error| broken(&error))
@@ -184,7 +223,10 @@ impl Connection {
             bytes: bytes::Bytes::new(),
         };
         let sending = send_pieces(self.snapshots.clone(), snapshot.snapshot, first, pieces);
-        let answering = client.install(ReceiverStream::new(outbound));
+        let traffic = self.traffic.clone();
+        let outbound =
+            ReceiverStream::new(outbound).inspect(move |piece| traffic.requests.note(&piece.bytes));
+        let answering = client.install(outbound);
         let (sent, answer) = tokio::join!(sending, answering);
         let answer = answer.map_err(|status| self.lost(&status))?;
         sent.map_err(|error| broken(&error))?;

@@ -111,7 +111,17 @@ async fn append(
     request: AppendEntriesRequest<TypeConfig>,
 ) -> Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>> {
     let committed_end = position(request.leader_commit);
+    let sent_end = position(
+        request
+            .entries
+            .last()
+            .map(|entry| entry.log_id)
+            .or(request.prev_log_id),
+    );
     let answered = quorum.raft.append_entries(request).await?;
+    if matches!(answered, AppendEntriesResponse::Success) && committed_end <= sent_end {
+        quorum.note_filled();
+    }
     let is_taken = matches!(
         answered,
         AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_)
@@ -212,6 +222,14 @@ impl QuorumRpc for Peers {
         let refused = self.quorum.addressing.expect_sender(&claims, asked.sender);
         refused.map_err(Status::permission_denied)?;
         Ok(Response::new(self.quorum.answer_probe(&asked).await))
+    }
+
+    async fn recover(
+        &self,
+        request: Request<v1::RecoverRequest>,
+    ) -> Result<Response<v1::RecoverReply>, Status> {
+        let recovered = self.quorum.recover(request.get_ref().execute).await;
+        recovered.map(Response::new).map_err(Status::failed_precondition)
     }
 }
 

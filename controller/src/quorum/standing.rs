@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use metadata::ids::{ControllerId, Term};
 use openraft::ServerState;
 use openraft::async_runtime::{Instant, WatchReceiver};
@@ -124,6 +125,17 @@ impl Quorum {
             log_end: seen.last_log_index.map_or(0, |index| index + 1),
             acknowledged_ago: led_by_me.then(|| self.acknowledged_ago(&seen)).flatten(),
         }
+    }
+
+    /// For whom this member voted in the newest term, or whom it follows.
+    pub fn voted_for(&self) -> Option<ControllerId> {
+        let vote = self.store.vote()?;
+        Some(ControllerId(wire_id(vote.leader_id.voted_for)))
+    }
+
+    /// The last batch in this member's log, committed or not.
+    pub fn last_batch(&self) -> Option<Bytes> {
+        self.store.last_batch()
     }
 
     /// Wakes up when the standing may have changed.

@@ -143,6 +143,19 @@ impl LogStore {
         self.state.read().entries.values().cloned().collect()
     }
 
+    /// The last batch that is not purged.
+    pub(super) fn last_batch(&self) -> Option<Bytes> {
+        let state = self.state.read();
+        state
+            .entries
+            .values()
+            .rev()
+            .find_map(|entry| match &entry.payload {
+                EntryPayload::Normal(proposal) => Some(proposal.0.clone()),
+                EntryPayload::Blank | EntryPayload::Membership(_) => None,
+            })
+    }
+
     /// The vote last given.
     pub(super) fn vote(&self) -> Option<Vote> {
         self.state.read().vote

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Clock, Entropy};
+use metadata::ids::BrokerEpoch;
 use millrace_proto::v1;
 use observe::Denials;
 use parking_lot::Mutex;
@@ -37,8 +38,8 @@ pub struct Desk {
     pub denials: Arc<Denials>,
     /// Brokers that follow.
     pub observers: Mutex<Observers>,
-    /// Brokers whose logs belong to another cluster, and how that is known.
-    pub strangers: Mutex<BTreeMap<i32, String>>,
+    /// Brokers whose logs belong to another cluster: the epoch that each had then, and how that is known.
+    pub strangers: Mutex<BTreeMap<i32, (Option<BrokerEpoch>, String)>>,
 }
 
 impl Desk {

@@ -2,17 +2,19 @@
 //! word: it would put aside the logs of every topic that is not known here.
 
 use metadata::dump::DumpHeader;
-use metadata::ids::{MetadataOffset, Term};
+use metadata::ids::{BrokerId, MetadataOffset, Term};
 use millrace_proto::v1;
 
 use super::desk::Desk;
 
 /// Why a broker must not follow this cluster, if it must not. Returns once this controller can tell. It stays with what it
-/// said: a log that was too short grows, and is still not the one that was followed.
+/// said: a log that was too short grows, and is still not the one that was followed. That ends when the broker
+/// is registered anew, which it is only after it has given its past up.
 pub async fn refusal(desk: &Desk, broker: i32, followed: &v1::Followed) -> Option<String> {
+    let registered = || Some(desk.published.image().brokers.get(&BrokerId(broker))?.epoch);
     let told = desk.strangers.lock().get(&broker).cloned();
-    if told.is_some() {
-        return told;
+    if let Some((_, why)) = told.filter(|(epoch, _)| *epoch == registered()) {
+        return Some(why);
     }
     let why = difference(desk, followed).await?;
     let why = format!(
@@ -21,7 +23,12 @@ pub async fn refusal(desk: &Desk, broker: i32, followed: &v1::Followed) -> Optio
          lost for good, stop the brokers, remove the file metadata.lineage from their log directories and start them: logs of \
          topics that are not known here are then set aside, and kept"
     );
-    if desk.strangers.lock().insert(broker, why.clone()).is_none() {
+    if desk
+        .strangers
+        .lock()
+        .insert(broker, (registered(), why.clone()))
+        .is_none()
+    {
         tracing::error!("{why}");
     }
     Some(why)

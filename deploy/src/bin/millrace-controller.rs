@@ -11,8 +11,9 @@ use millrace::node::NodeArgs;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-/// The consensus library tells much that is no change of state of the node.
-const LOG_LEVELS: &str = "info,openraft=error,sled=warn";
+/// The consensus library tells much that is no change of state of the node, and calls it an error when a change of the voters
+/// must be tried again, which the node tells itself.
+const LOG_LEVELS: &str = "info,openraft=error,openraft::raft::api::management=off,sled=warn";
 
 /// A Millrace controller.
 #[derive(Debug, Parser)]

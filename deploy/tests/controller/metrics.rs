@@ -55,7 +55,9 @@ async fn one_controller_is_active_and_all_are_ready_while_there_is_a_quorum() {
     let port = controllers.metrics(left).await;
     let why = eventually("it is not ready", async || ask(port, "/readyz", 503).await).await;
     assert!(
-        why.contains("no leader is known") || why.contains("nothing was committed"),
+        why.contains("no leader is known")
+            || why.contains("nothing was committed")
+            || why.contains("not caught up"),
         "{why}"
     );
     eventually("it is alive", async || ask(port, "/livez", 200).await).await;

@@ -32,7 +32,7 @@ pub use ending::Ending;
 pub use entropy::{Entropy, OsEntropy, SeededEntropy};
 pub use memory::memory_granted;
 pub use os_disk::OsDisk;
-pub use private_file::replace_private_file;
+pub use private_file::{give_to, replace_private_file};
 pub use process::{ProcessUsage, ignores_signal, usage_of_this_process, without_huge_pages};
 pub use processes::{Process, listening};
 pub use replaced::{FileMark, read_marked};

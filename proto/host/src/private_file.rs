@@ -1,4 +1,4 @@
-//! Files that hold a secret: nobody but their owner may read them, at no moment.
+//! Whose files are. Nobody but their owner may read those that hold a secret, at no moment.
 //!
 //! Must not: know what the secret is.
 
@@ -34,6 +34,14 @@ pub fn replace_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
         Some(dir) if !dir.as_os_str().is_empty() => fs::File::open(dir)?.sync_all(),
         _ => fs::File::open(".")?.sync_all(),
     }
+}
+
+/// Makes a user the owner of a file, or of a folder but not of what is in it.
+///
+/// # Errors
+/// The system's.
+pub fn give_to(path: &Path, user: u32) -> io::Result<()> {
+    std::os::unix::fs::chown(path, Some(user), None)
 }
 
 #[cfg(test)]

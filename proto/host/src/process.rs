@@ -17,6 +17,8 @@ pub struct ProcessUsage {
     pub open_files_max: u64,
     /// Threads.
     pub threads: u64,
+    /// Bytes read from disks and written to them, where the kernel counts that.
+    pub disk_bytes: Option<(u64, u64)>,
 }
 
 /// Looks at this process.
@@ -35,7 +37,16 @@ pub fn usage_of_this_process() -> io::Result<ProcessUsage> {
         open_files: (fs::read_dir("/proc/self/fd")?.count() as u64).saturating_sub(1),
         open_files_max: limit.current.unwrap_or(u64::MAX),
         threads: known(field(&stat, 17))?,
+        disk_bytes: disk_bytes(&fs::read_to_string("/proc/self/io").unwrap_or_default()),
     })
+}
+
+fn disk_bytes(io: &str) -> Option<(u64, u64)> {
+    let number = |name: &str| {
+        io.lines()
+            .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+    };
+    number("read_bytes:").zip(number("write_bytes:"))
 }
 
 /// Whether this process ignores a signal, as whoever began it chose: `nohup` does so with SIGHUP. Not where the system does
@@ -89,6 +100,13 @@ fn field(stat: &str, place: usize) -> Option<u64> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
+
+    #[test]
+    fn what_reached_a_disk_is_told_from_what_was_asked_for() {
+        let io = "rchar: 9\nwchar: 8\nread_bytes: 4096\nwrite_bytes: 512\ncancelled_write_bytes: 7\n";
+        assert_eq!(disk_bytes(io), Some((4096, 512)));
+        assert_eq!(disk_bytes(""), None);
+    }
 
     #[test]
     fn a_process_can_be_without_huge_pages() {

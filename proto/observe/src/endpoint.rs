@@ -1,4 +1,4 @@
-//! The HTTP endpoint: `/metrics`, `/livez`, `/readyz`.
+//! The HTTP endpoint: `/metrics`, `/livez`, `/servingz`, `/readyz`.
 //!
 //! It answers as long as the process runs its tasks, whatever state the node is in: a probe that asks whether a
 //! process lives must not kill one that recovers its logs. Must not be in the way of the node's own work: few
@@ -49,7 +49,15 @@ pub trait Watched: Send + Sync + 'static {
     /// Why there are none, for people.
     fn metrics(&self) -> Result<String, String>;
 
-    /// Whether it does what it is there for.
+    /// Whether it does what it is there for, though others may not be able to count on it yet.
+    ///
+    /// # Errors
+    /// Why not.
+    fn serves(&self) -> Result<(), NotReady> {
+        self.ready()
+    }
+
+    /// Whether it serves, and holds what the others need if the next one of its kind goes.
     ///
     /// # Errors
     /// Why not.
@@ -133,19 +141,24 @@ async fn answer(asked: Asked, request: Request<Incoming>) -> Result<Response<Ful
     }
     Ok(match request.uri().path() {
         "/livez" => text(StatusCode::OK, "alive\n".into()),
-        "/readyz" => match asked.watched.ready() {
-            Ok(()) => text(StatusCode::OK, "ready\n".into()),
-            Err(NotReady(why)) => text(StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")),
-        },
+        "/servingz" => probed(asked.watched.serves(), "serving"),
+        "/readyz" => probed(asked.watched.ready(), "ready"),
         "/metrics" => match gather(asked).await {
             Ok(metrics) => typed(StatusCode::OK, PROMETHEUS_TEXT, metrics),
             Err(why) => text(StatusCode::INTERNAL_SERVER_ERROR, format!("{why}\n")),
         },
         _ => text(
             StatusCode::NOT_FOUND,
-            "/metrics, /livez and /readyz are answered\n".into(),
+            "/metrics, /livez, /servingz and /readyz are answered\n".into(),
         ),
     })
+}
+
+fn probed(found: Result<(), NotReady>, good: &str) -> Response<Full<Bytes>> {
+    match found {
+        Ok(()) => text(StatusCode::OK, format!("{good}\n")),
+        Err(NotReady(why)) => text(StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")),
+    }
 }
 
 /// Gathering looks at every partition and at files of the system: not on a thread that serves sockets.

@@ -1,7 +1,7 @@
 //! The registry: what a process counts, by name.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use host::Clock;
 use parking_lot::Mutex;
@@ -9,6 +9,7 @@ use prometheus::core::Collector;
 use prometheus::{Opts, Registry, TextEncoder};
 use tls::Tls;
 
+use crate::endpoint::Watched;
 use crate::gathered::Gathered;
 use crate::times::{Times, TimesGroup};
 
@@ -23,6 +24,8 @@ pub type Gauge = prometheus::IntGauge;
 pub struct Metrics {
     registry: Registry,
     gatherers: Arc<Mutex<Vec<Gatherer>>>,
+    /// Names, each with the one under which it was released.
+    renamed: Arc<Mutex<Vec<(String, String)>>>,
     /// Whose certificates are shown.
     pub(crate) protected: Arc<Mutex<Vec<Arc<Tls>>>>,
     clock: Arc<dyn Clock>,
@@ -44,6 +47,7 @@ impl Metrics {
         let metrics = Metrics {
             registry: Registry::new(),
             gatherers: Arc::default(),
+            renamed: Arc::default(),
             protected: Arc::default(),
             clock,
         };
@@ -51,7 +55,7 @@ impl Metrics {
         metrics
     }
 
-    /// A counter; its name ends with `_total`.
+    /// A counter; its name ends with `_total`, unless Kafka has it as a gauge.
     ///
     /// # Panics
     /// If the name is taken or is no name, here and below: names are constants of the caller.
@@ -97,6 +101,20 @@ impl Metrics {
         self.gatherers.lock().push(Box::new(gather));
     }
 
+    /// Shows a metric once more, under the name that a release gave it: dashboards and alerts were written against that.
+    pub fn released_as(&self, name: &str, released: &str) {
+        self.renamed.lock().push((name.to_owned(), released.to_owned()));
+    }
+
+    /// Shows what the readiness probe is told, for as long as there is somebody to ask.
+    pub fn readiness_of(&self, watched: Weak<impl Watched>) {
+        self.gathered(move |gathered| {
+            let is_ready = watched.upgrade().is_some_and(|watched| watched.ready().is_ok());
+            let help = "1 while the node is ready; /readyz says why it is not.";
+            gathered.gauge("millrace_ready", help, f64::from(u8::from(is_ready)));
+        });
+    }
+
     fn kept<C: Collector + Clone + 'static>(&self, made: prometheus::Result<C>) -> C {
         let made = made.expect("the name is a good one");
         self.register(made.clone());
@@ -119,13 +137,20 @@ impl Metrics {
             gather(&mut gathered);
         }
         families.extend(gathered.into_families());
+        for (name, released) in &*self.renamed.lock() {
+            if let Some(mut family) = families.iter().find(|family| family.name() == name).cloned() {
+                family.set_name(released.clone());
+                family.set_help(format!("The same as {name}."));
+                families.push(family);
+            }
+        }
         TextEncoder::new()
             .encode_to_string(&families)
             .map_err(|error| error.to_string())
     }
 }
 
-/// Under the names that every Prometheus client uses.
+/// Under the names that every Prometheus client uses, and Kafka for its disks.
 fn of_process(gathered: &mut Gathered) {
     let Ok(usage) = host::usage_of_this_process() else {
         return;
@@ -152,4 +177,17 @@ fn of_process(gathered: &mut Gathered) {
         "Processor time of all threads.",
         usage.cpu.as_secs_f64(),
     );
+    let Some((read, written)) = usage.disk_bytes else {
+        return;
+    };
+    for (way, help, bytes) in [
+        ("read", "Bytes read from disks.", read),
+        ("write", "Bytes written to disks.", written),
+    ] {
+        gathered.gauge(
+            &format!("kafka_server_kafkaserver_linux_disk_{way}_bytes"),
+            help,
+            bytes as f64,
+        );
+    }
 }

@@ -4,6 +4,7 @@
 //! 2. the watermark never moves while the in-sync set is below its minimum (F-35).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::ids::{BrokerId, LeaderEpoch, PartitionEpoch};
@@ -284,6 +285,10 @@ impl Leading {
             return Vec::new();
         }
         let changed = self.in_sync.members() != state.in_sync;
+        // The image that tells of this change will not be newer than the answer, and is passed over.
+        Arc::make_mut(&mut self.assignment.state)
+            .in_sync
+            .clone_from(&state.in_sync);
         self.in_sync = InSync::confirmed(state.in_sync);
         self.partition_epoch = state.epoch;
         let mut effects = Vec::new();

@@ -759,3 +759,11 @@ fn a_leader_that_ends_tells_those_who_delete() {
     assert_eq!(replica.await_deletion(ONE, start), []);
     assert!(replica.log_failed().contains(&completed(WaitOutcome::LogOffline)));
 }
+
+#[test]
+fn a_set_that_the_controller_confirms_before_the_image_does_is_the_one_shown() {
+    let mut replica = two_of_three(log(40, 40), 2);
+    fetched(&mut replica, 3, 40, 40, 1);
+    let _ = replica.isr_answered(accepted(&[1, 2, 3], 10), at(2));
+    assert_eq!(replica.assignment().state.in_sync, brokers(&[1, 2, 3]));
+}

@@ -1,0 +1,112 @@
+//! Whether the next broker may go: only when every partition that counts on this one has it in sync. Whoever takes brokers away
+//! one at a time, with or without their disks, then never takes the last copy of anything that had more than one.
+
+use std::fmt;
+
+use metadata::ids::{BrokerId, PartitionId};
+use metadata::image::Image;
+
+/// How many partitions are named.
+const NAMED: usize = 3;
+
+/// The replicas of a broker that are counted on, and are not in sync.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OutOfSync {
+    /// How many.
+    pub count: usize,
+    /// So many of them have no leader to catch up with. They count: another broker may hold their last copy.
+    leaderless: usize,
+    first: Vec<String>,
+}
+
+impl OutOfSync {
+    /// Those of a broker, if there are any. Nobody counts on a replica that a reassignment is still adding.
+    #[must_use]
+    pub fn of(image: &Image, broker: BrokerId) -> Option<OutOfSync> {
+        let mut found = OutOfSync::default();
+        // Both come in order, so that nothing is looked up while all is well.
+        let mut in_sync = image.lookup().in_sync_on(broker).peekable();
+        for id in image.lookup().assigned_to(broker) {
+            while in_sync.next_if(|other| *other < id).is_some() {}
+            if in_sync.peek() != Some(&id) {
+                found.note(image, broker, id);
+            }
+        }
+        (0 < found.count).then_some(found)
+    }
+
+    fn note(&mut self, image: &Image, broker: BrokerId, id: PartitionId) {
+        let (Some(topic), Some(partition)) = (image.topics.get(&id.topic), image.partition(id)) else {
+            return;
+        };
+        if partition.adding.contains(&broker) {
+            return;
+        }
+        self.count += 1;
+        self.leaderless += usize::from(partition.leader.is_none());
+        if self.first.len() < NAMED {
+            self.first.push(format!("{}-{}", topic.name, id.index.0));
+        }
+    }
+}
+
+impl fmt::Display for OutOfSync {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "not in the ISR of {}", self.first.join(", "))?;
+        if NAMED < self.count {
+            write!(f, " and {} more", self.count - NAMED)?;
+        }
+        match self.leaderless {
+            0 => Ok(()),
+            count => write!(
+                f,
+                "; {count} without a leader: `millrace status` names the next step"
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::record::LeaderChange;
+
+    use super::*;
+    use crate::testing::{brokers, changed, cluster, with_orders};
+
+    fn told(image: &Image, broker: i32) -> Option<String> {
+        OutOfSync::of(image, BrokerId(broker)).map(|found| found.to_string())
+    }
+
+    #[test]
+    fn only_the_broker_that_is_missed_is_held_back() {
+        let mut image = with_orders(cluster(4), &[&[1, 2, 3][..]; 6]);
+        assert_eq!([1, 3, 4].map(|broker| told(&image, broker)), [None, None, None]);
+        for index in [0, 2, 3, 5] {
+            image = changed(&image, index, |change| change.in_sync = Some(brokers(&[1, 2])));
+        }
+        assert_eq!(
+            told(&image, 3).as_deref(),
+            Some("not in the ISR of orders-0, orders-2, orders-3 and 1 more")
+        );
+        assert_eq!([1, 2, 4].map(|broker| told(&image, broker)), [None, None, None]);
+    }
+
+    #[test]
+    fn a_partition_without_a_leader_holds_back_its_replicas_and_says_so() {
+        let image = changed(&with_orders(cluster(2), &[&[1, 2]]), 0, |change| {
+            change.leader = Some(LeaderChange::Nobody);
+            change.in_sync = Some(Vec::new());
+            change.eligible = Some(brokers(&[1]));
+        });
+        assert!(told(&image, 2).is_some_and(|why| why.contains("1 without a leader")));
+    }
+
+    #[test]
+    fn nobody_counts_on_a_replica_that_is_being_added() {
+        let image = changed(&with_orders(cluster(3), &[&[1, 2, 3]]), 0, |change| {
+            change.in_sync = Some(brokers(&[1, 2]));
+            change.adding = Some(brokers(&[3]));
+        });
+        assert_eq!(told(&image, 3), None);
+    }
+}

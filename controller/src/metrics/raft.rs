@@ -1,0 +1,126 @@
+//! What Kafka shows of its quorum as `raft-metrics` and `raft-channel-metrics`. Offsets are metadata offsets.
+
+use metadata::batch::MetadataBatch;
+use metadata::ids::ControllerId;
+use metadata::image::Image;
+use observe::{Gathered, Metrics};
+
+use super::counted::ControllerMetrics;
+use crate::quorum::{Quorum, Role};
+use crate::services::Desk;
+
+const PREFIX: &str = "kafka_server_raftmetrics";
+const RELEASED_PREFIX: &str = "kafka_server_raft_metrics";
+
+/// Those that a release showed behind another prefix stand there as well.
+pub fn keep_released_names(metrics: &Metrics) {
+    for name in [
+        "current_leader",
+        "current_epoch",
+        "log_end_offset",
+        "high_watermark",
+        "number_of_voters",
+    ] {
+        metrics.released_as(&format!("{PREFIX}_{name}"), &format!("{RELEASED_PREFIX}_{name}"));
+    }
+}
+
+/// Shows the quorum as this controller sees it; `image` is what is committed.
+pub fn show(metrics: &ControllerMetrics, desk: &Desk, image: &Image, gathered: &mut Gathered) {
+    let (quorum, now) = (&desk.quorum, desk.clock.now());
+    let standing = quorum.standing();
+    let id = |id: Option<ControllerId>| f64::from(id.map_or(-1, |id| id.0));
+    let last = quorum
+        .last_batch()
+        .and_then(|bytes| MetadataBatch::decode(&bytes).ok());
+    let log_end = last.map_or(image.next_offset, |last| last.end_offset().max(image.next_offset));
+    let voters = quorum.members().iter().filter(|member| member.votes).count();
+    let commits = metrics.commit_ms.look(now);
+    let mut gauge =
+        |name: &str, help: &str, value: f64| gathered.gauge(&format!("{PREFIX}_{name}"), help, value);
+    gauge(
+        "current_leader",
+        "The controller that leads the quorum; -1 where none is known.",
+        id(standing.leader.map(|(leader, _)| leader)),
+    );
+    gauge(
+        "current_vote",
+        "For whom it voted; -1 for nobody.",
+        id(quorum.voted_for()),
+    );
+    gauge("current_epoch", "The newest term.", standing.term.0 as f64);
+    gauge("log_end_offset", "Where the log ends here.", log_end.0 as f64);
+    gauge(
+        "high_watermark",
+        "Where what is committed ends.",
+        image.next_offset.0 as f64,
+    );
+    gauge("number_of_voters", "Controllers with a vote.", voters as f64);
+    gauge(
+        "append_records_rate",
+        "Records a second that it committed as the leader.",
+        metrics.appended.look(now).each_second,
+    );
+    gauge(
+        "fetch_records_rate",
+        "Records a second that it took from a leader.",
+        metrics.fetched.look(now).each_second,
+    );
+    gauge(
+        "commit_latency_avg",
+        "Milliseconds from a proposal to its commit.",
+        commits.mean,
+    );
+    gauge("commit_latency_max", "The longest such time.", commits.most);
+    show_state(standing.role, gathered);
+    show_traffic(quorum, gathered);
+}
+
+fn show_state(role: Role, gathered: &mut Gathered) {
+    let help = "1 at the role of this controller in the quorum.";
+    let in_kafkas_words = match role {
+        Role::Learner => "observer",
+        other => other.as_str(),
+    };
+    gathered.gauge_of(
+        &format!("{PREFIX}_current_state"),
+        help,
+        &[("current_state", in_kafkas_words)],
+        1.0,
+    );
+    for each in [Role::Leader, Role::Follower, Role::Candidate, Role::Learner] {
+        let name = format!("{RELEASED_PREFIX}_current_state");
+        gathered.gauge_of(
+            &name,
+            help,
+            &[("state", each.as_str())],
+            f64::from(u8::from(each == role)),
+        );
+    }
+}
+
+fn show_traffic(quorum: &Quorum, gathered: &mut Gathered) {
+    let (requests, outgoing) = quorum.traffic.requests.so_far();
+    let (responses, incoming) = quorum.traffic.responses.so_far();
+    for (name, help, count) in [
+        ("request", "Requests to other controllers.", requests),
+        (
+            "outgoing_byte",
+            "Bytes in requests to other controllers.",
+            outgoing,
+        ),
+        ("response", "Answers of other controllers.", responses),
+        (
+            "incoming_byte",
+            "Bytes in answers of other controllers.",
+            incoming,
+        ),
+    ] {
+        gathered.counter_of(
+            &format!("kafka_server_raftchannelmetrics_{name}_total"),
+            help,
+            &[],
+            count,
+        );
+    }
+}

@@ -1,0 +1,94 @@
+//! Whether the others can count on this member: then any one of them may go, with its disk.
+//!
+//! Must not go by the role that the consensus library gives it. A member on a new disk reads old memberships first, in which its
+//! id has a vote that was another directory's.
+
+use std::time::Duration;
+
+use openraft::ServerState;
+use openraft::async_runtime::{Instant, WatchReceiver};
+use openraft::type_config::TypeConfigExt;
+
+use super::member::Quorum;
+use super::types::{StoredMembership, TypeConfig};
+
+/// A follower that has not had everything for so long is behind. Leaders speak several times a second.
+const BEHIND_AFTER: Duration = Duration::from_secs(3);
+
+/// What a member lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lack {
+    /// No committed membership gives this directory a whole vote.
+    Vote,
+    /// It does not hold what is committed.
+    Log,
+}
+
+impl Quorum {
+    /// What keeps the others from counting on this member, if anything does.
+    pub fn lack(&self) -> Option<Lack> {
+        let metrics = self.raft.metrics();
+        let seen = metrics.borrow_watched();
+        let votes = |stored| votes_in(stored, self.addressing.me(), self.addressing.directory());
+        if !(votes(&seen.committed_membership_config) && votes(&seen.membership_config)) {
+            return Some(Lack::Vote);
+        }
+        let is_filled = self
+            .filled_at
+            .lock()
+            .is_some_and(|at| at.elapsed() < BEHIND_AFTER);
+        (seen.state != ServerState::Leader && !is_filled).then_some(Lack::Log)
+    }
+
+    /// A leader found everything here that it has committed.
+    pub(super) fn note_filled(&self) {
+        *self.filled_at.lock() = Some(TypeConfig::now());
+    }
+}
+
+/// Halfway through a change both the old and the new voters need a majority: who is only among the new stands in for nobody.
+fn votes_in(stored: &StoredMembership, id: u64, directory: &str) -> bool {
+    let membership = stored.membership();
+    membership
+        .get_node(&id)
+        .is_some_and(|peer| peer.directory == directory)
+        && membership
+            .get_joint_config()
+            .iter()
+            .all(|voters| voters.contains(&id))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+    use std::collections::BTreeMap;
+
+    use openraft::Membership;
+
+    use super::super::types::Peer;
+    use super::*;
+
+    fn membership(voters: &[&[u64]]) -> StoredMembership {
+        let peer = |id| Peer {
+            address: String::new(),
+            directory: format!("disk-{id}"),
+        };
+        let nodes: BTreeMap<u64, Peer> = (1..=3).map(|id| (id, peer(id))).collect();
+        let voters = voters.iter().map(|ids| ids.iter().copied().collect()).collect();
+        StoredMembership::new(None, Membership::new(voters, nodes).unwrap())
+    }
+
+    #[test]
+    fn a_new_disk_has_its_vote_at_the_last_step_and_the_others_keep_theirs() {
+        assert!(!votes_in(&StoredMembership::default(), 3, "disk-3"));
+        assert!(
+            !votes_in(&membership(&[&[1, 2, 3]]), 3, "new"),
+            "that was another disk"
+        );
+        for on_the_way in [membership(&[&[1, 2]]), membership(&[&[1, 2], &[1, 2, 3]])] {
+            assert!(!votes_in(&on_the_way, 3, "disk-3"));
+            assert!(votes_in(&on_the_way, 2, "disk-2"));
+        }
+        assert!(votes_in(&membership(&[&[1, 2, 3]]), 3, "disk-3"));
+    }
+}

@@ -1,0 +1,164 @@
+//! The way back when most controllers have lost their data: at an operator's word the quorum goes on with the best log that is
+//! left, and every controller gets a vote on the disk that it has now.
+//!
+//! Must not happen by itself: what only the lost disks held is given up, and they may yet turn up. Must not happen while any
+//! controller is silent, or a majority is left: there would be two histories.
+
+use std::collections::BTreeMap;
+
+use millrace_proto::v1;
+use openraft::async_runtime::WatchReceiver;
+use openraft::entry::RaftEntry;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::{EntryPayload, Membership};
+
+use super::addressing::wire_id;
+use super::member::Quorum;
+use super::probing::probe;
+use super::types::{CommittedLeader, Entry, LogId, Peer, Vote, position};
+
+/// The lost majority may have gone on for some terms without this member. None of them is used again, so that brokers can tell
+/// the two histories apart.
+const TERMS_SKIPPED: u64 = 1_000;
+
+/// What every configured controller says of itself.
+type Answers = BTreeMap<u64, v1::ProbeReply>;
+
+impl Quorum {
+    /// Goes on with this member's log, or with `execute` false only says that it would.
+    ///
+    /// # Errors
+    /// Why not, for the operator.
+    pub(super) async fn recover(&self, execute: bool) -> Result<v1::RecoverReply, String> {
+        if self.store.is_pristine() {
+            return Err("it holds nothing".into());
+        }
+        let answers = self.ask_everybody().await?;
+        let known = self.raft.metrics().borrow_watched().membership_config.clone();
+        let lost = lost_voters(self.addressing.me(), known.membership(), &answers)?;
+        if execute {
+            self.seat(&answers, lost[0]).await?;
+            tracing::warn!(
+                ?lost,
+                "the quorum was recovered from this log; what only the lost controllers held is given up"
+            );
+        }
+        Ok(v1::RecoverReply {
+            survivor: self.addressing.controller_id().0,
+            lost: lost.into_iter().map(wire_id).collect(),
+        })
+    }
+
+    async fn ask_everybody(&self) -> Result<Answers, String> {
+        let own = self.answer_probe(&v1::ProbeRequest::default()).await;
+        let mut answers = Answers::new();
+        for (id, address) in self.addressing.others() {
+            let answer = probe(&self.addressing, id, address)
+                .await
+                .filter(|answer| answer.id == wire_id(id));
+            let answer = answer.ok_or_else(|| {
+                format!("controller {id} does not answer at {address}; start it, on an empty directory if its own is lost")
+            })?;
+            if !answer.cluster_id.is_empty() && answer.cluster_id != own.cluster_id {
+                return Err(format!(
+                    "controller {id} belongs to cluster {}",
+                    answer.cluster_id
+                ));
+            }
+            answers.insert(id, answer);
+        }
+        answers.insert(self.addressing.me(), own);
+        Ok(answers)
+    }
+
+    /// Appends the new membership as if `lost` had led once more and sent it. All the rest is an ordinary election, which this
+    /// log wins: no other has an entry of so late a term.
+    async fn seat(&self, answers: &Answers, lost: u64) -> Result<(), String> {
+        let peer = |(id, address): (&u64, &String)| {
+            let (address, directory) = (address.clone(), answers[id].directory.clone());
+            (*id, Peer { address, directory })
+        };
+        let nodes: BTreeMap<u64, Peer> = self.addressing.voters().iter().map(peer).collect();
+        let voters = vec![nodes.keys().copied().collect()];
+        let membership = Membership::new(voters, nodes).map_err(|error| error.to_string())?;
+        let (term, last) = (self.standing().term.0 + TERMS_SKIPPED, self.last().await);
+        let id = LogId::new(CommittedLeader::new(term), position(last));
+        let request = AppendEntriesRequest {
+            vote: Vote::new_committed(term, lost),
+            prev_log_id: last,
+            entries: vec![Entry::new(id, EntryPayload::Membership(membership))],
+            leader_commit: None,
+        };
+        match self.raft.append_entries(request).await {
+            Ok(AppendEntriesResponse::Success) => Ok(()),
+            Ok(_) => Err("its log has changed meanwhile; look again".into()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}
+
+/// The other voters whose directories are gone, if they are too many and `me` has the best log of those left. Never none.
+fn lost_voters(me: u64, known: &Membership<u64, Peer>, answers: &Answers) -> Result<Vec<u64>, String> {
+    let is_there = |id: &u64| {
+        let both = known.get_node(id).zip(answers.get(id));
+        both.is_some_and(|(peer, answer)| peer.directory == answer.directory)
+    };
+    if let Some(id) = known.voter_ids().find(|id| !answers.contains_key(id)) {
+        return Err(format!(
+            "controller {id} has a vote, and is missing in controller.quorum.voters"
+        ));
+    }
+    let lost: Vec<u64> = known
+        .voter_ids()
+        .filter(|id| *id != me && !is_there(id))
+        .collect();
+    let mut halves = known.get_joint_config().iter();
+    if lost.is_empty()
+        || halves.all(|voters| voters.len() < 2 * voters.iter().filter(|id| is_there(id)).count())
+    {
+        return Err("a majority still has its data, and takes the others back by itself".into());
+    }
+    let best = answers
+        .iter()
+        .max_by_key(|(_, answer)| (answer.last.map(|last| (last.term, last.index)), !answer.pristine));
+    match best {
+        Some((best, _)) if *best != me => {
+            Err(format!("the log of controller {best} is the one to go on with"))
+        }
+        _ => Ok(lost),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+    use super::*;
+
+    /// Who of five would go on, where each has a log that ends so, or a new disk.
+    fn willing(ends: [Option<(u64, u64)>; 5]) -> Vec<(u64, Vec<u64>)> {
+        let peer = || Peer {
+            address: String::new(),
+            directory: "old".into(),
+        };
+        let nodes: BTreeMap<u64, Peer> = (0..5).map(|id| (id, peer())).collect();
+        let known = Membership::new(vec![(0..5).collect()], nodes).unwrap();
+        let answer = |end: Option<(u64, u64)>| v1::ProbeReply {
+            directory: end.map_or("new", |_| "old").into(),
+            pristine: end.is_none(),
+            last: end.map(|(term, index)| v1::LogPosition { term, index }),
+            ..v1::ProbeReply::default()
+        };
+        let answers: Answers = (0..).zip(ends.map(answer)).collect();
+        (0..5)
+            .filter_map(|id| Some((id, lost_voters(id, &known, &answers).ok()?)))
+            .collect()
+    }
+
+    #[test]
+    fn one_goes_on_with_the_newest_log_and_none_while_a_majority_is_left() {
+        let (newer, longer) = (Some((4, 10)), Some((3, 99)));
+        assert_eq!(willing([None, newer, None, longer, None]), [(1, vec![0, 2, 4])]);
+        assert_eq!(willing([newer, newer, None, None, None]).len(), 1);
+        assert_eq!(willing([newer, newer, longer, None, None]), []);
+    }
+}
