@@ -2,12 +2,15 @@
 
 use clap::{Parser, Subcommand};
 
+use crate::address::Address;
 use crate::commands::acl::AclCommand;
 use crate::commands::bench::args::BenchArgs;
 use crate::commands::certificates::args::CertificatesCommand;
 use crate::commands::config::ConfigCommand;
 use crate::commands::consume::args::ConsumeArgs;
+use crate::commands::controller::ControllerCommand;
 use crate::commands::group::GroupCommand;
+use crate::commands::kubernetes::KubernetesCommand;
 use crate::commands::produce::args::ProduceArgs;
 use crate::commands::status::args::StatusArgs;
 use crate::commands::topic::TopicCommand;
@@ -66,6 +69,18 @@ pub enum Command {
         #[command(subcommand)]
         command: CertificatesCommand,
     },
+    /// Bring back a quorum that has lost its majority.
+    Controller {
+        /// Which of them.
+        #[command(subcommand)]
+        command: ControllerCommand,
+    },
+    /// What the chart runs inside of pods.
+    Kubernetes {
+        /// Which of them.
+        #[command(subcommand)]
+        command: KubernetesCommand,
+    },
     /// Look into the files of a log.
     Log {
         /// Which of them.
@@ -74,6 +89,12 @@ pub enum Command {
     },
     /// Show the quorum, the brokers, and partitions without a leader or too few in-sync replicas.
     Status(StatusArgs),
+    /// Ask a node whether it is ready, so that the next one may go; exit code 3 and the reason while it is not.
+    Ready {
+        /// Its metrics.listener.
+        #[arg(value_name = "HOST:PORT", default_value = "127.0.0.1:9404")]
+        node: Address,
+    },
     /// Measure throughput, latency and the brokers' CPU; `bench compare` beside Apache Kafka.
     Bench(BenchArgs),
     /// Print every configuration key: what is served, refused and without effect.

@@ -7,7 +7,8 @@ use clap::CommandFactory as _;
 
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
-    acl, bench, certificates, config, consume, group, keys, produce, segment, status, topic, up,
+    acl, bench, certificates, config, consume, controller, group, keys, kubernetes, produce, ready, segment,
+    status, topic, up,
 };
 use crate::outcome::Failure;
 use crate::terminal::{self, Answers, Style, tell};
@@ -61,10 +62,13 @@ async fn carry_out(command: &Command, style: Style) -> Result<(), Failure> {
         Command::Acl { command } => acl::run(command, style).await,
         Command::Group { command } => group::run(command, style).await,
         Command::Certificates { command } => certificates::run(command, style),
+        Command::Controller { command } => controller::run(command, style).await,
+        Command::Kubernetes { command } => kubernetes::run(command).await,
         Command::Log {
             command: LogCommand::Dump(args),
         } => segment::run(args, style),
         Command::Status(args) => status::run(args, style).await,
+        Command::Ready { node } => ready::run(node, style).await,
         Command::Bench(args) => bench::run(args, style).await,
         Command::Completion { shell } => {
             let mut script = Vec::new();

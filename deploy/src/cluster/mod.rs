@@ -2,7 +2,7 @@
 //!
 //! Imports run down this list: `access` is how brokers are reached, `login` how somebody logs in, `client` one connection, `refusal` what a broker refuses, in words, and `again` how something
 //! is asked for again. On them stand `ask`, questions about a cluster, `acls`, those about its rules, and `connections`, one to each broker; on those whatever
-//! needs the right broker: `shortage`, `offsets`, `producer_id`, `coordinator`, `committed`.
+//! needs the right broker: `shortage`, `offsets`, `producer_id`, `coordinator`, `committed`. `controllers` goes past the brokers.
 
 pub mod access;
 pub mod acls;
@@ -11,6 +11,7 @@ pub mod ask;
 pub mod client;
 pub mod committed;
 mod connections;
+pub mod controllers;
 pub mod coordinator;
 pub mod login;
 pub mod offsets;

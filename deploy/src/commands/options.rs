@@ -62,7 +62,10 @@ pub fn by_file(path: Option<&Path>) -> Result<Access, Failure> {
 }
 
 /// By a file and variables of the environment, which suit secrets that come from elsewhere.
-fn configured(path: Option<&Path>, environment: &[(String, String)]) -> Result<Access, Failure> {
+///
+/// # Errors
+/// As [`by_file`].
+pub fn configured(path: Option<&Path>, environment: &[(String, String)]) -> Result<Access, Failure> {
     let mut text = String::new();
     let mut told_by = Vec::new();
     if let Some(path) = path {

@@ -137,7 +137,7 @@ fn client(text: &str) -> Result<Holder, String> {
 }
 
 /// `30d`, `12h`, `10m`, `45s`.
-fn span(text: &str) -> Result<Duration, String> {
+pub(crate) fn span(text: &str) -> Result<Duration, String> {
     let wrong = || format!("{text:?} is no time such as 365d, 12h, 10m or 45s, up to 100 years");
     let unit = match text.chars().last() {
         Some('d') => DAY,

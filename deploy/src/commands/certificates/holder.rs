@@ -25,6 +25,7 @@ pub struct Holder {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
     Node(Role, NodeId),
+    AnyNode(Role),
     Client,
 }
 
@@ -41,6 +42,14 @@ impl Holder {
         }
     }
 
+    /// All nodes of a role together, as the pods of a StatefulSet, which mount one Secret.
+    pub const fn any_node(role: Role, name: String) -> Self {
+        Self {
+            kind: Kind::AnyNode(role),
+            name,
+        }
+    }
+
     /// Its name.
     pub fn name(&self) -> &str {
         &self.name
@@ -49,15 +58,14 @@ impl Holder {
     /// Whether it is a node, and which part of a cluster.
     pub const fn role(&self) -> Option<Role> {
         match self.kind {
-            Kind::Node(role, _) => Some(role),
+            Kind::Node(role, _) | Kind::AnyNode(role) => Some(role),
             Kind::Client => None,
         }
     }
 
     /// What its certificate says besides the names of machines: a node may claim to be no other.
     pub fn uri(&self) -> Option<String> {
-        self.role()
-            .map(|_| format!("millrace:{}", self.name.replace('-', ":")))
+        matches!(self.kind, Kind::Node(..)).then(|| format!("millrace:{}", self.name.replace('-', ":")))
     }
 
     /// Whom it is for others.

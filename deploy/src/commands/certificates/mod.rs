@@ -5,8 +5,8 @@
 
 mod answer;
 pub mod args;
-mod authority;
-mod certificate;
+pub(crate) mod authority;
+pub(crate) mod certificate;
 mod create;
 mod exchange;
 pub(crate) mod folders;

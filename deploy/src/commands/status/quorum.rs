@@ -1,17 +1,11 @@
 //! What the controllers say of the quorum: by DescribeQuorum where brokers serve it, else by asking each controller.
 
-use std::io::Error;
 use std::time::Duration;
 
-use futures::TryFutureExt as _;
-use hyper_util::rt::TokioIo;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::{StatusReply, StatusRequest, VoterStatus};
-use net::Patience;
 use serde::Serialize;
 use tokio::time::timeout;
-use tonic::transport::Uri;
-use tower::service_fn;
 use wire::messages::DescribeQuorumRequest;
 use wire::messages::describe_quorum::{Node, RequestPartitionData, RequestTopicData, ResponsePartitionData};
 
@@ -19,6 +13,7 @@ use crate::address::Address;
 use crate::cluster::access::Access;
 use crate::cluster::again::Again;
 use crate::cluster::client::Client;
+use crate::cluster::controllers;
 use crate::cluster::refusal::refuse;
 use crate::outcome::{ClientError, Failure};
 
@@ -202,25 +197,8 @@ async fn told_by_controllers(controllers: &Access) -> QuorumView {
 }
 
 async fn status_of(address: &Address, access: Access) -> Result<StatusReply, String> {
-    let patience = Patience {
-        dial: TIMEOUT,
-        quiet: None,
-    };
-    let to = address.clone();
-    let dial = service_fn(move |_: Uri| {
-        let (access, to) = (access.clone(), to.clone());
-        async move {
-            access
-                .dial(&to, TIMEOUT)
-                .map_ok(TokioIo::new)
-                .map_err(Error::other)
-                .await
-        }
-    });
     let turn = async {
-        let endpoint = net::endpoint(&address.to_string(), patience);
-        let connected = endpoint.connect_with_connector(dial).await;
-        let channel = connected.map_err(|error| root(&error))?;
+        let channel = controllers::channel(address, access, TIMEOUT).await?;
         MetadataClient::new(channel)
             .status(StatusRequest {})
             .await
@@ -230,15 +208,6 @@ async fn status_of(address: &Address, access: Access) -> Result<StatusReply, Str
     timeout(TIMEOUT, turn)
         .await
         .unwrap_or_else(|_| Err(format!("silent for {} s", TIMEOUT.as_secs())))
-}
-
-/// The innermost reason: what stands around it only says that something failed.
-fn root(error: &dyn std::error::Error) -> String {
-    let mut inner = error;
-    while let Some(source) = inner.source() {
-        inner = source;
-    }
-    inner.to_string()
 }
 
 /// One view of what each controller says of itself and the leader says of all.

@@ -7,7 +7,7 @@ mod found;
 mod layout;
 mod nodes;
 pub(crate) mod orphans;
-mod password;
+pub(crate) mod password;
 pub(crate) mod plan;
 mod protection;
 pub(crate) mod ready;

@@ -2,6 +2,7 @@
 //!
 //! Must not: read or write a file.
 
+use host::Entropy;
 use metadata::config::Secret;
 
 /// His name.
@@ -12,6 +13,14 @@ pub const MECHANISM: &str = "SCRAM-SHA-512";
 
 /// The key that says whom a cluster begins with.
 pub const INITIAL_CREDENTIALS: &str = "initial.scram.credentials";
+
+/// A new password.
+pub fn drawn(entropy: &dyn Entropy) -> Secret {
+    let mut bytes = [0; 16];
+    entropy.fill(&mut bytes);
+    // Letters, digits, '-' and '_' only: they mean nothing to any of the files.
+    Secret::new(wire::Uuid(bytes).to_string())
+}
 
 /// The value of that key.
 pub fn initial(password: &Secret) -> String {

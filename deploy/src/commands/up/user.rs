@@ -10,7 +10,7 @@ use std::time::Duration;
 use host::{Disk as _, Entropy, OsDisk, replace_private_file};
 use metadata::config::{ClientSettings, LoginWith, Secret, parse_properties, render_property};
 
-use super::password::{INITIAL_CREDENTIALS, MECHANISM, NAME, in_initial};
+use super::password::{INITIAL_CREDENTIALS, MECHANISM, NAME, drawn, in_initial};
 use super::plan::{OPERATOR, Plan, Role};
 use crate::cluster::again::{Again, PAUSE};
 use crate::cluster::client::Client;
@@ -69,13 +69,6 @@ fn begun_with(plan: &Plan) -> Option<Secret> {
 fn text_of(path: PathBuf) -> Option<String> {
     let text = OsDisk.read_file(&path, FILE_BYTES_MAX).ok()?;
     String::from_utf8(text).ok()
-}
-
-fn drawn(entropy: &dyn Entropy) -> Secret {
-    let mut bytes = [0; 16];
-    entropy.fill(&mut bytes);
-    // Letters, digits, '-' and '_' only: they mean nothing to any of the files.
-    Secret::new(wire::Uuid(bytes).to_string())
 }
 
 /// What he logs in with.

@@ -1,0 +1,176 @@
+//! Kubernetes' API, as a pod reaches it with its service account. Three verbs on four kinds are not worth a client library that
+//! is larger than the broker.
+//!
+//! Must not: show what is sent or answered, beyond the reason of a refusal: Secrets pass here.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use metadata::config::ClientSettings;
+use net::http::{self, Method, Request, StatusCode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+use tls::Tls;
+
+use crate::outcome::Failure;
+
+const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const PATIENCE: Duration = Duration::from_secs(10);
+/// The Services of a thousand brokers take less.
+const BYTES_MAX: usize = 8 << 20;
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
+
+/// Objects of the core group. A kind is its plural; all but `nodes` are those of the pod's namespace. Errors are for people.
+pub trait Api {
+    /// One object, if it is there.
+    async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, String>;
+
+    /// Those with certain labels.
+    async fn list(&self, kind: &str, labels: &str) -> Result<Vec<Value>, String>;
+
+    /// Creates an object, or replaces the version of it that was read. Refused where somebody else came first.
+    async fn write(&self, kind: &str, object: &Value) -> Result<(), String>;
+}
+
+/// One text of a Secret.
+pub fn entry(secret: &Value, key: &str) -> Option<String> {
+    String::from_utf8(STANDARD.decode(secret["data"][key].as_str()?).ok()?).ok()
+}
+
+/// Puts one into it.
+pub fn set_entry(secret: &mut Value, key: &str, text: &str) {
+    secret["data"][key] = STANDARD.encode(text).into();
+}
+
+/// The API server of the cluster that this runs in.
+pub struct InCluster {
+    host: String,
+    port: u16,
+    namespace: String,
+    tls: Arc<Tls>,
+}
+
+impl InCluster {
+    /// As the environment and the mounted account say.
+    pub fn of_this_pod() -> Result<Self, Failure> {
+        Self::found().map_err(|why| {
+            Failure::Usage(vec![format!(
+                "this runs in a pod that has a service account: {why}"
+            )])
+        })
+    }
+
+    fn found() -> Result<Self, String> {
+        let variable = |wanted: &str| {
+            let found = host::environment().into_iter().find(|(name, _)| name == wanted);
+            found
+                .map(|(_, value)| value)
+                .ok_or(format!("{wanted} is not set"))
+        };
+        let (host, port) = (
+            variable("KUBERNETES_SERVICE_HOST")?,
+            variable("KUBERNETES_SERVICE_PORT")?,
+        );
+        let trust = format!(
+            "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={ACCOUNT}/ca.crt"
+        );
+        let settings = ClientSettings::read(&trust)
+            .ok()
+            .and_then(|settings| settings.tls);
+        Ok(Self {
+            host,
+            port: port
+                .parse()
+                .map_err(|_| format!("KUBERNETES_SERVICE_PORT is {port:?}"))?,
+            namespace: of_account("namespace")?,
+            tls: Tls::open(&settings.expect("the lines above ask for TLS"))
+                .map_err(|error| error.to_string())?,
+        })
+    }
+
+    /// `rest` follows the path of the kind. Nothing where what is asked for is not there.
+    async fn ask(
+        &self,
+        method: Method,
+        kind: &str,
+        rest: &str,
+        body: String,
+    ) -> Result<Option<Value>, String> {
+        let path = match kind {
+            "nodes" => format!("/api/v1/nodes{rest}"),
+            _ => format!("/api/v1/namespaces/{}/{kind}{rest}", self.namespace),
+        };
+        let failed = |why: &dyn std::fmt::Display| format!("Kubernetes, {method} {path}: {why}");
+        // The kubelet replaces both the token and the authorities.
+        self.tls.refresh();
+        let request = Request::builder()
+            .method(&method)
+            .uri(&path)
+            .header("host", net::written(&self.host, self.port))
+            .header("user-agent", "millrace")
+            .header("authorization", format!("Bearer {}", of_account("token")?))
+            .header("content-type", "application/json")
+            .body(body.into())
+            .map_err(|error| failed(&error))?;
+        let answer = http::ask(
+            (&self.host, self.port),
+            Some(&self.tls),
+            request,
+            PATIENCE,
+            BYTES_MAX,
+        )
+        .await;
+        let answer = answer.map_err(|why| failed(&why))?;
+        let object = serde_json::from_slice::<Value>(answer.body());
+        match answer.status() {
+            status if status.is_success() => object.map(Some).map_err(|error| failed(&error)),
+            StatusCode::NOT_FOUND if method == Method::GET => Ok(None),
+            status => {
+                let object = object.unwrap_or_default();
+                Err(failed(&format!(
+                    "{status} {}",
+                    object["message"].as_str().unwrap_or_default()
+                )))
+            }
+        }
+    }
+}
+
+fn of_account(name: &str) -> Result<String, String> {
+    let text = host::read_config_file(&Path::new(ACCOUNT).join(name));
+    Ok(text
+        .map_err(|error| format!("{ACCOUNT}/{name}: {error}"))?
+        .trim()
+        .to_owned())
+}
+
+fn named(name: &str) -> String {
+    format!("/{}", utf8_percent_encode(name, ESCAPED))
+}
+
+impl Api for InCluster {
+    async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, String> {
+        self.ask(Method::GET, kind, &named(name), String::new()).await
+    }
+
+    async fn list(&self, kind: &str, labels: &str) -> Result<Vec<Value>, String> {
+        let query = format!("?labelSelector={}", utf8_percent_encode(labels, ESCAPED));
+        let list = self.ask(Method::GET, kind, &query, String::new()).await?;
+        Ok(list.unwrap_or_default()["items"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default())
+    }
+
+    async fn write(&self, kind: &str, object: &Value) -> Result<(), String> {
+        let metadata = &object["metadata"];
+        let (method, rest) = match metadata["resourceVersion"].is_null() {
+            true => (Method::POST, String::new()),
+            false => (Method::PUT, named(metadata["name"].as_str().unwrap_or_default())),
+        };
+        self.ask(method, kind, &rest, object.to_string()).await.map(drop)
+    }
+}

@@ -1,0 +1,110 @@
+//! `kubernetes locate`: the keys of a broker that only Kubernetes knows, and only once its pod has a machine.
+//!
+//! Must not: give up. A container that ends waits longer each time, and a load balancer may take minutes.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use host::{OsDisk, replace_file};
+use metadata::config::render_property;
+
+use super::api::{Api, entry};
+use super::places::{host_of, node_of, port_of};
+use crate::commands::certificates::certificate::Certificate;
+use crate::commands::certificates::machine::Machine;
+use crate::outcome::Failure;
+use crate::terminal::waiting::Waiting;
+use crate::terminal::{say, tell};
+
+const ASK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Options of `locate`.
+#[derive(Debug, Args)]
+pub struct LocateArgs {
+    /// The broker's pod.
+    #[arg(long, value_name = "NAME")]
+    pod: String,
+    /// The file for the broker's --config.
+    #[arg(long, value_name = "FILE")]
+    to: PathBuf,
+    /// The label of the pod's machine that is its broker.rack.
+    #[arg(long, value_name = "LABEL")]
+    rack_label: Option<String>,
+    /// The Service that leads to its listener EXTERNAL.
+    #[arg(long, value_name = "NAME")]
+    service: Option<String>,
+    /// Its other advertised.listeners.
+    #[arg(long, value_name = "LISTENER", value_delimiter = ',', requires = "service")]
+    advertised: Vec<String>,
+    /// What clients dial, in place of the address of the Service.
+    #[arg(long, requires = "service")]
+    host: Option<Machine>,
+    /// Wait until the certificate in this Secret names the address: clients do not try again after a wrong one.
+    #[arg(long, value_name = "SECRET", requires = "service")]
+    certified_by: Option<String>,
+}
+
+/// Writes the keys as soon as they are known.
+pub async fn run(api: &impl Api, args: &LocateArgs) -> Result<(), Failure> {
+    let mut waiting = Waiting::begin();
+    let lines = loop {
+        match lines(api, args).await {
+            Ok(lines) => break lines,
+            Err(why) => waiting.still(&why),
+        }
+        tokio::time::sleep(ASK_INTERVAL).await;
+    };
+    lines.iter().for_each(|line| say(line));
+    let text = lines.join("\n");
+    // A broker starts on a full disk.
+    if host::read_config_file(&args.to).is_ok_and(|before| before == text) {
+        return Ok(());
+    }
+    replace_file(&OsDisk, &args.to, text.as_bytes())
+        .map_err(|error| Failure::machine(&args.to.display().to_string(), &error))
+}
+
+/// The lines of the file, or what is still missing.
+pub async fn lines(api: &impl Api, args: &LocateArgs) -> Result<Vec<String>, String> {
+    let mut lines = Vec::new();
+    if let Some(service) = &args.service {
+        let mut listeners = args.advertised.clone();
+        listeners.push(format!("EXTERNAL://{}", address(api, service, args).await?));
+        lines.push(render_property("advertised.listeners", &listeners.join(",")));
+    }
+    if let Some(label) = &args.rack_label {
+        let node = node_of(api, &args.pod).await?;
+        let node = node.ok_or_else(|| format!("Kubernetes knows no machine of the pod {}", args.pod))?;
+        match node["metadata"]["labels"][label].as_str() {
+            Some(rack) => lines.push(render_property("broker.rack", rack)),
+            None => tell(&format!(
+                "this machine has no label {label}, so the broker has no rack"
+            )),
+        }
+    }
+    Ok(lines)
+}
+
+async fn address(api: &impl Api, name: &str, args: &LocateArgs) -> Result<String, String> {
+    let missing =
+        || format!("the Service {name} has no address yet; `kubectl describe service {name}` says why");
+    let service = api.get("services", name).await?.ok_or_else(missing)?;
+    let host = match &args.host {
+        Some(host) => host.clone(),
+        None => host_of(api, &service).await?.ok_or_else(missing)?,
+    };
+    if let Some(name) = &args.certified_by {
+        let secret = api.get("secrets", name).await?.unwrap_or_default();
+        let certificate = Certificate::read(&entry(&secret, "tls.crt").unwrap_or_default());
+        if !certificate.is_ok_and(|(certificate, _)| certificate.machines.contains(&host)) {
+            return Err(format!(
+                "the certificate in {name} does not name {host} yet; see the log of the pod that keeps the secrets"
+            ));
+        }
+    }
+    Ok(net::written(
+        &host.to_string(),
+        port_of(&service).ok_or_else(missing)?,
+    ))
+}

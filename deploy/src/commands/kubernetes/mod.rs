@@ -1,0 +1,70 @@
+//! `millrace kubernetes`: the little that manifests cannot say themselves, in an image without a shell. Nodes know nothing of it,
+//! and never speak to Kubernetes.
+//!
+//! `api` asks Kubernetes, `places` reads its answers; `locate` runs before a broker, `secrets` beside the cluster.
+
+mod api;
+mod locate;
+mod places;
+mod secrets;
+#[cfg(test)]
+mod tests;
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+
+use self::api::InCluster;
+use crate::outcome::Failure;
+use crate::terminal::interrupt::Interrupt;
+use crate::terminal::tell;
+
+/// What to do inside of a pod.
+#[derive(Debug, Subcommand)]
+pub enum KubernetesCommand {
+    /// Make the Secrets of a cluster, and stay to renew its certificates.
+    Secrets(secrets::SecretsArgs),
+    /// Write the keys of a broker that depend on where its pod is: its rack, and its address for clients outside.
+    Locate(locate::LocateArgs),
+    /// Give the top of a volume to a user, where the storage does not heed fsGroup.
+    Own {
+        /// Where it is mounted.
+        #[arg(value_name = "DIR")]
+        volume: PathBuf,
+        /// By number.
+        #[arg(long, value_name = "UID")]
+        user: u32,
+    },
+}
+
+/// Carries out a command inside of a pod.
+///
+/// # Errors
+/// When this is no pod, or a file cannot be written. What Kubernetes does not answer is told, and asked again.
+pub async fn run(command: &KubernetesCommand) -> Result<(), Failure> {
+    // No signal ends the first process of a container by itself.
+    let mut interrupt = Interrupt::new()?;
+    match command {
+        KubernetesCommand::Secrets(args) => {
+            let api = InCluster::of_this_pod()?;
+            tokio::select! {
+                never = secrets::keep(&api, args) => match never {},
+                () = interrupt.next() => Ok(()),
+            }
+        }
+        KubernetesCommand::Locate(args) => {
+            let api = InCluster::of_this_pod()?;
+            tokio::select! {
+                written = locate::run(&api, args) => written,
+                () = interrupt.next() => Err(Failure::Refused("stopped before anything was written".into())),
+            }
+        }
+        KubernetesCommand::Own { volume, user } => {
+            // Storage that refuses it may be writable all the same, and the node says so if it is not.
+            if let Err(error) = host::give_to(volume, *user) {
+                tell(&format!("{} keeps its owner: {error}", volume.display()));
+            }
+            Ok(())
+        }
+    }
+}

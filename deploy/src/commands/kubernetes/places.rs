@@ -1,0 +1,54 @@
+//! Where a pod is, and where clients outside reach a Service. Nothing, where Kubernetes has not settled it yet.
+
+use serde_json::Value;
+
+use super::api::Api;
+use crate::commands::certificates::machine::Machine;
+
+/// By which the Service of one broker selects it.
+const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
+
+/// The kinds of a machine's addresses, the one that most clients can reach first.
+const ADDRESSES: [&str; 5] = [
+    "ExternalIP",
+    "ExternalDNS",
+    "InternalIP",
+    "InternalDNS",
+    "Hostname",
+];
+
+/// The Node that a pod runs on.
+pub async fn node_of(api: &impl Api, pod: &str) -> Result<Option<Value>, String> {
+    let pod = api.get("pods", pod).await?.unwrap_or_default();
+    match pod["spec"]["nodeName"].as_str() {
+        Some(name) => api.get("nodes", name).await,
+        None => Ok(None),
+    }
+}
+
+/// The address of a Service's load balancer, or of the machine of its one pod.
+pub async fn host_of(api: &impl Api, service: &Value) -> Result<Option<Machine>, String> {
+    let machine = |text: &Value| text.as_str()?.parse().ok();
+    if !is_node_port(service) {
+        let ingress = &service["status"]["loadBalancer"]["ingress"][0];
+        return Ok(machine(&ingress["hostname"]).or_else(|| machine(&ingress["ip"])));
+    }
+    let Some(pod) = service["spec"]["selector"][POD_NAME].as_str() else {
+        return Ok(None);
+    };
+    let node = node_of(api, pod).await?.unwrap_or_default();
+    Ok(ADDRESSES.into_iter().find_map(|kind| {
+        let mut addresses = node["status"]["addresses"].as_array()?.iter();
+        machine(&addresses.find(|address| address["type"] == kind)?["address"])
+    }))
+}
+
+/// The port that goes with it.
+pub fn port_of(service: &Value) -> Option<u16> {
+    let key = if is_node_port(service) { "nodePort" } else { "port" };
+    service["spec"]["ports"][0][key].as_u64()?.try_into().ok()
+}
+
+fn is_node_port(service: &Value) -> bool {
+    service["spec"]["type"] == "NodePort"
+}

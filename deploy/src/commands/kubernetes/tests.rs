@@ -1,0 +1,196 @@
+//! What is made of Kubernetes' objects, and what is written to them.
+#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use clap::{Args, Command};
+use host::WallMs;
+use serde_json::{Value, json};
+
+use super::api::{Api, entry};
+use super::{locate, secrets};
+use crate::commands::certificates::certificate::Certificate;
+
+const DAY: i64 = 24 * 60 * 60 * 1_000;
+const KEPT: &str =
+    "--release=r --admin=root --controller-names=*.c --broker-names=*.b,r --services=x=y --valid=90d";
+
+/// Objects by `kind/name`, and the names of those that were written.
+#[derive(Default)]
+struct MadeUp(RefCell<BTreeMap<String, Value>>, RefCell<Vec<String>>);
+
+impl Api for MadeUp {
+    async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, String> {
+        Ok(self.0.borrow().get(&format!("{kind}/{name}")).cloned())
+    }
+
+    async fn list(&self, kind: &str, _: &str) -> Result<Vec<Value>, String> {
+        let all = self.0.borrow().clone().into_iter();
+        Ok(all
+            .filter_map(|(path, object)| path.starts_with(kind).then_some(object))
+            .collect())
+    }
+
+    async fn write(&self, kind: &str, object: &Value) -> Result<(), String> {
+        let name = object["metadata"]["name"].as_str().unwrap();
+        self.put(&format!("{kind}/{name}"), object.clone());
+        self.1.borrow_mut().push(name.to_owned());
+        Ok(())
+    }
+}
+
+fn args<A: Args>(line: &str) -> A {
+    let command = A::augment_args(Command::new("millrace").no_binary_name(true));
+    A::from_arg_matches(&command.get_matches_from(line.split_whitespace())).unwrap()
+}
+
+impl MadeUp {
+    fn put(&self, path: &str, object: Value) {
+        self.0.borrow_mut().insert(path.to_owned(), object);
+    }
+
+    /// What is written on a day.
+    async fn kept(&self, line: &str, day: i64) -> Result<String, String> {
+        secrets::look(self, &args(line), WallMs((20_000 + day) * DAY)).await?;
+        Ok(self.1.take().join(" "))
+    }
+
+    async fn located(&self, line: &str) -> Result<String, String> {
+        let lines = locate::lines(self, &args(&format!("--pod=b-0 --to=f {line}"))).await?;
+        Ok(lines.join(" ").replace('\\', ""))
+    }
+
+    /// The pod `b-0` comes to a machine with this address.
+    fn place(&self, address: &str) {
+        let addresses = json!([{ "type": "InternalIP", "address": "10.0.0.1" }, { "type": "ExternalIP", "address": address }]);
+        let node =
+            json!({ "metadata": { "labels": { "zone": "north" } }, "status": { "addresses": addresses } });
+        self.put("nodes/n", node);
+        self.put("pods/b-0", json!({ "spec": { "nodeName": "n" } }));
+    }
+
+    fn serve(&self, kind: &str, ingress: &Value) {
+        let selector = json!({ "statefulset.kubernetes.io/pod-name": "b-0" });
+        let spec =
+            json!({ "type": kind, "selector": selector, "ports": [{ "port": 9094, "nodePort": 31000 }] });
+        self.put(
+            "services/s",
+            json!({ "spec": spec, "status": { "loadBalancer": { "ingress": [ingress] } } }),
+        );
+    }
+}
+
+#[tokio::test]
+async fn everything_is_made_once_and_certificates_anew_when_a_third_is_left() {
+    let api = MadeUp::default();
+    let both = "r-controller-tls r-broker-tls";
+    assert_eq!(
+        api.kept(KEPT, 0).await.unwrap(),
+        format!("r-admin r-authority r-trust {both}")
+    );
+    for (day, written) in [(0, ""), (59, ""), (61, both), (62, ""), (3640, both), (3645, "")] {
+        assert_eq!(api.kept(KEPT, day).await.unwrap(), written, "day {day}");
+    }
+    assert!(
+        api.kept(KEPT, 3651)
+            .await
+            .unwrap_err()
+            .contains("r-authority ended")
+    );
+    let text = |name: &str, key| entry(&api.0.borrow()[&format!("secrets/{name}")], key).unwrap();
+    assert_eq!(
+        Certificate::read(&text("r-broker-tls", "tls.crt"))
+            .unwrap()
+            .0
+            .subject,
+        "CN=r-broker"
+    );
+    assert_eq!(text("r-admin", "username"), "root");
+    assert_eq!(text("r-trust", "ca.crt"), text("r-broker-tls", "ca.crt"));
+    assert!(!text("r-trust", "ca.crt").contains("KEY") && !text("r-broker-tls", "tls.crt").contains("KEY"));
+}
+
+#[tokio::test]
+async fn what_is_given_is_not_made() {
+    assert_eq!(
+        MadeUp::default()
+            .kept("--release=r --admin=root", 0)
+            .await
+            .unwrap(),
+        "r-admin"
+    );
+    let written = MadeUp::default().kept(&KEPT.replace("--admin=root", ""), 0).await;
+    assert!(written.unwrap().starts_with("r-authority"));
+}
+
+#[tokio::test]
+async fn an_authority_that_clients_trust_is_not_replaced_unasked() {
+    let api = MadeUp::default();
+    api.kept(KEPT, 0).await.unwrap();
+    api.0.borrow_mut().remove("secrets/r-authority");
+    assert!(api.kept(KEPT, 1).await.unwrap_err().contains("delete r-trust"));
+    api.0.borrow_mut().remove("secrets/r-trust");
+    assert_eq!(
+        api.kept(KEPT, 1).await.unwrap(),
+        "r-authority r-trust r-controller-tls r-broker-tls"
+    );
+}
+
+#[tokio::test]
+async fn the_rack_is_a_label_of_the_machine_where_it_has_that() {
+    let api = MadeUp::default();
+    assert!(api.located("--rack-label=zone").await.is_err());
+    api.place("192.0.2.1");
+    assert_eq!(
+        api.located("--rack-label=zone").await.unwrap(),
+        "broker.rack=north"
+    );
+    assert_eq!(api.located("--rack-label=row").await.unwrap(), "");
+}
+
+#[tokio::test]
+async fn a_broker_on_another_machine_waits_until_its_address_is_certified() {
+    let api = MadeUp::default();
+    api.serve("NodePort", &Value::Null);
+    api.kept(KEPT, 0).await.unwrap();
+    let line = "--service=s --advertised=A://a:1,B://b:2 --certified-by=r-broker-tls";
+    for (address, dialled) in [("192.0.2.1", "192.0.2.1"), ("2001:db8::1", "[2001:db8::1]")] {
+        api.place(address);
+        assert!(api.located(line).await.unwrap_err().contains("does not name"));
+        assert_eq!(api.kept(KEPT, 1).await.unwrap(), "r-broker-tls");
+        assert_eq!(
+            api.located(line).await.unwrap(),
+            format!("advertised.listeners=A://a:1,B://b:2,EXTERNAL://{dialled}:31000")
+        );
+    }
+    api.place("192.0.2.1");
+    assert!(api.located(line).await.is_ok());
+}
+
+#[tokio::test]
+async fn a_load_balancer_is_waited_for_unless_its_name_is_given() {
+    let api = MadeUp::default();
+    api.serve("LoadBalancer", &Value::Null);
+    assert!(
+        api.located("--service=s")
+            .await
+            .unwrap_err()
+            .contains("no address yet")
+    );
+    assert!(
+        api.located("--service=s --host=k.example")
+            .await
+            .unwrap()
+            .ends_with("//k.example:9094")
+    );
+    for (key, host) in [("ip", "192.0.2.9"), ("hostname", "lb.example")] {
+        api.serve("LoadBalancer", &json!({ key: host }));
+        assert!(
+            api.located("--service=s")
+                .await
+                .unwrap()
+                .ends_with(&format!("//{host}:9094"))
+        );
+    }
+}
