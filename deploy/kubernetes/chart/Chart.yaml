@@ -1,0 +1,8 @@
+apiVersion: v2
+name: millrace
+description: Kafka-compatible event streaming; controllers and brokers as StatefulSets
+type: application
+version: 0.1.0
+appVersion: 0.1.0
+# Pods know their ordinal since then.
+kubeVersion: ">= 1.28.0-0"

@@ -1,0 +1,114 @@
+{{/* What nodes are told. It stands in their arguments, so that a change rolls them, by Helm and without. */}}
+
+{{- define "millrace.advertised" -}}
+{{- $host := print "$(POD)." (include "millrace.domain" (list . "broker")) -}}
+BROKERS://{{ $host }}:9091,CLIENTS://{{ $host }}:9092
+{{- end }}
+
+{{- define "millrace.keys" -}}
+{{- $root := first . }}
+{{- $values := $root.Values }}
+{{- $voters := list }}
+{{- range $index, $address := splitList "," (include "millrace.controllers" $root) }}
+  {{- $voters = append $voters (printf "900%d@%s" $index $address) }}
+{{- end }}
+{{- $users := list "User:$(ADMIN)" }}
+{{- range list "broker" "controller" }}
+  {{- $given := eq $values.tls.source "existing" | ternary (get $values.tls.existing .).subject "" }}
+  {{- $users = append $users (print "User:" ($given | replace "$" "$$" | default (printf "CN=%s-%s" $root.Release.Name .))) }}
+{{- end }}
+{{- range $values.clients.superUsers }}
+  {{- $users = append $users (print "User:" (trimPrefix "User:" . | replace "$" "$$")) }}
+{{- end }}
+process.roles: {{ last . }}
+log.dirs: /var/lib/millrace/data
+metrics.listener: "[::]:9404"
+controller.listener.names: CONTROLLER
+controller.quorum.voters: {{ join "," $voters }}
+super.users: {{ uniq $users | join ";" | quote }}
+ssl.keystore.type: PEM
+ssl.keystore.location: /etc/millrace/tls
+ssl.truststore.type: PEM
+ssl.truststore.location: /etc/millrace/tls/ca.crt
+# Addresses for clients outside come and go.
+ssl.allow.san.changes: "true"
+{{- if $values.clients.authorization }}
+authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+{{- end }}
+{{- if eq (last .) "controller" }}
+node.id: 900$(ORDINAL)
+listeners: CONTROLLER://:9093
+listener.security.protocol.map: CONTROLLER:SSL
+{{- else }}
+{{- $protocols := print "CONTROLLER:SSL,BROKERS:SSL,CLIENTS:" $values.clients.protocol }}
+node.id: $(ORDINAL)
+inter.broker.listener.name: BROKERS
+ssl.client.auth: required
+sasl.enabled.mechanisms: SCRAM-SHA-512
+# A broker that gave up would wait for minutes in CrashLoopBackOff after the controllers are back.
+initial.broker.registration.timeout.ms: "2147483647"
+{{- if $values.external.type }}
+listeners: BROKERS://:9091,CLIENTS://:9092,EXTERNAL://:9094
+listener.security.protocol.map: {{ $protocols }},EXTERNAL:{{ $values.external.protocol }}
+{{- else }}
+listeners: BROKERS://:9091,CLIENTS://:9092
+listener.security.protocol.map: {{ $protocols }}
+advertised.listeners: {{ include "millrace.advertised" $root }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Puts the keys of a user into a dict: (list DICT "PREFIX" VALUES). `--set config.a.b=1` makes maps in maps, which win over
+     the default `a.b`. Kubernetes would take $(…) in a text for a variable. */}}
+{{- define "millrace.takeKeys" -}}
+{{- $keys := first . }}
+{{- $prefix := index . 1 }}
+{{- range $key, $value := last . }}
+  {{- if not (or (kindIs "map" $value) (kindIs "invalid" $value)) }}
+    {{- $_ := set $keys (print $prefix $key) (include "millrace.text" $value | replace "$" "$$") }}
+  {{- end }}
+{{- end }}
+{{- range $key, $value := last . }}
+  {{- if kindIs "map" $value }}{{ include "millrace.takeKeys" (list $keys (print $prefix $key ".") $value) }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{- define "millrace.arguments" -}}
+{{- $root := first . }}
+{{- $given := dict }}
+{{- include "millrace.takeKeys" (list $given "" $root.Values.config) }}
+{{- include "millrace.takeKeys" (list $given "" (get $root.Values (last .)).config) }}
+{{- include "millrace.checkKeys" (list $root $given) }}
+{{- range $key, $value := mergeOverwrite (include "millrace.keys" . | fromYaml) $given }}
+- {{ printf "--set=%s=%s" $key $value | quote }}
+{{- end }}
+{{- end }}
+
+{{- define "millrace.identity" -}}
+- {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+- {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+- {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+{{- end }}
+
+{{- define "millrace.environment" -}}
+{{- $root := first . }}
+{{- $admin := include "millrace.adminSecret" $root | quote }}
+{{- include "millrace.identity" . }}
+- {name: ADMIN, valueFrom: {secretKeyRef: {name: {{ $admin }}, key: username}}}
+{{- if eq (last .) "controller" }}
+- {name: ADMIN_PASSWORD, valueFrom: {secretKeyRef: {name: {{ $admin }}, key: password}}}
+- name: MILLRACE_CONF_INITIAL_SCRAM_CREDENTIALS
+  value: SCRAM-SHA-512=[name="$(ADMIN)",password="$(ADMIN_PASSWORD)"]
+{{- end }}
+# So that `kubectl exec POD -- millrace …` needs no options.
+- {name: MILLRACE_BOOTSTRAP, value: "{{ $root.Release.Name }}.$(NAMESPACE).svc.{{ $root.Values.clusterDomain }}:9091"}
+- {name: MILLRACE_CONTROLLERS, value: {{ include "millrace.controllers" $root | quote }}}
+- {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
+- {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
+- {name: MILLRACE_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/millrace/tls}
+- {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_TYPE, value: PEM}
+- {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/millrace/tls/ca.crt}
+{{- with (get $root.Values (last .)).env }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,180 @@
+{{- include "millrace.checkValues" . }}
+{{- range $role := list "controller" "broker" }}
+{{- $part := list $ $role }}
+{{- $own := get $.Values $role }}
+{{- $isBroker := eq $role "broker" }}
+{{- $locates := and $isBroker (include "millrace.locates" $) }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "millrace.metadata" $part | nindent 2 }}
+spec:
+  serviceName: {{ $.Release.Name }}-{{ $role }}
+  replicas: {{ $own.replicas }}
+  # None is ready without the others.
+  podManagementPolicy: Parallel
+  minReadySeconds: {{ $.Values.minReadySeconds }}
+  selector:
+    matchLabels:
+      {{- include "millrace.selector" $part | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- merge (include "millrace.selector" $part | fromYaml) $own.podLabels | toYaml | nindent 8 }}
+      annotations:
+        {{- merge (dict "kubectl.kubernetes.io/default-container" "kafka") $own.podAnnotations | toYaml | nindent 8 }}
+    spec:
+      {{- include "millrace.pod" $part | nindent 6 }}
+      automountServiceAccountToken: false
+      {{- if $isBroker }}
+      # It may take five minutes to hand over what it leads.
+      terminationGracePeriodSeconds: 330
+      {{- end }}
+      # Nodes dial full names; a question that gets lost costs one second instead of five.
+      dnsConfig:
+        options: [{name: ndots, value: "2"}, {name: timeout, value: "1"}, {name: attempts, value: "3"}]
+      {{- $fellows := dict "matchLabels" (include "millrace.selector" $part | fromYaml) }}
+      {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $fellows }}
+      affinity:
+        podAntiAffinity:
+          {{- if $.Values.placement.onePerMachine }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            {{- list $apart | toYaml | nindent 12 }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            {{- list (dict "weight" 100 "podAffinityTerm" $apart) | toYaml | nindent 12 }}
+          {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: {{ quote $.Values.placement.zoneLabel }}
+          maxSkew: 1
+          whenUnsatisfiable: {{ $.Values.placement.whenZonesAreUneven }}
+          labelSelector:
+            {{- toYaml $fellows | nindent 12 }}
+      {{- if $locates }}
+      serviceAccountName: {{ $.Release.Name }}-broker
+      {{- end }}
+      {{- if or $locates $.Values.ownVolumes }}
+      initContainers:
+      {{- end }}
+      {{- if $.Values.ownVolumes }}
+        - name: own
+          {{- $asRoot := dict "runAsNonRoot" false "runAsUser" 0 "capabilities" (dict "add" (list "CHOWN")) }}
+          {{- merge (dict "securityContext" $asRoot) (include "millrace.container" $ | fromYaml) | toYaml | nindent 10 }}
+          command: [millrace, kubernetes, own, /volume, --user={{ $.Values.podSecurityContext.runAsUser | default 65532 | int }}]
+          resources:
+            {{- toYaml $own.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /volume}
+      {{- end }}
+      {{- if $locates }}
+        - name: locate
+          {{- include "millrace.container" $ | nindent 10 }}
+          command: [millrace, kubernetes, locate]
+          args:
+            - --pod=$(POD)
+            # Not into an emptyDir: drains and the cluster autoscaler stop at pods that have one.
+            - --to=/var/lib/millrace/located.properties
+            {{- if $.Values.placement.rackFromZone }}
+            - {{ print "--rack-label=" $.Values.placement.zoneLabel | quote }}
+            {{- end }}
+            {{- if $.Values.external.type }}
+            - --service=$(POD)-external
+            - --advertised={{ include "millrace.advertised" $ }}
+            {{- with $.Values.external.host }}
+            - {{ print "--host=" (replace "{id}" "$(ORDINAL)" .) | quote }}
+            {{- end }}
+            {{- end }}
+            {{- if include "millrace.certifiesAddresses" $ }}
+            - --certified-by={{ include "millrace.tlsSecret" $part }}
+            {{- end }}
+          env:
+            {{- include "millrace.identity" $part | nindent 12 }}
+          resources:
+            {{- toYaml $own.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/millrace}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+      {{- end }}
+      containers:
+        # Dashboards for Kafka find a container's memory and processor time by this name.
+        - name: kafka
+          {{- include "millrace.container" $ | nindent 10 }}
+          command: [millrace-{{ $role }}]
+          args:
+            {{- if $locates }}
+            - --config=/var/lib/millrace/located.properties
+            {{- end }}
+            {{- include "millrace.arguments" $part | trim | nindent 12 }}
+          env:
+            {{- include "millrace.environment" $part | nindent 12 }}
+          ports:
+            - {name: metrics, containerPort: 9404}
+            {{- if $isBroker }}
+            - {name: brokers, containerPort: 9091}
+            - {name: clients, containerPort: 9092}
+            {{- if $.Values.external.type }}
+            - {name: external, containerPort: 9094}
+            {{- end }}
+            {{- else }}
+            - {name: controller, containerPort: 9093}
+            {{- end }}
+          # /livez answers from the first moment, however long logs are recovered.
+          startupProbe:
+            httpGet: {path: /livez, port: metrics}
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: 120
+          livenessProbe:
+            httpGet: {path: /livez, port: metrics}
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 6
+          # An election must not make a pod unready: Kubernetes evicts an unready pod by what the budget counted a moment before.
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: {{ $isBroker | ternary 5 10 }}
+          resources:
+            {{- toYaml $own.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/millrace}
+            - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
+      volumes:
+        - name: tls
+          secret: {secretName: {{ include "millrace.tlsSecret" $part | quote }}}
+        {{- if $locates }}
+        # For `locate` alone: what serves clients has no way to Kubernetes.
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, expirationSeconds: 3600}
+              - configMap: {name: kube-root-ca.crt}
+              - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+        {{- end }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $own.volume.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote $own.volume.size }}}
+{{- if $.Values.disruptionBudgets }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  {{- include "millrace.metadata" $part | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  # A pod that is not ready may hold the last copy of something.
+  unhealthyPodEvictionPolicy: IfHealthyBudget
+  selector:
+    {{- toYaml $fellows | nindent 4 }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,67 @@
+{{/* What `millrace kubernetes locate` and `millrace kubernetes secrets` may ask of Kubernetes: no more than the values need. */}}
+{{- $certifies := include "millrace.certifiesAddresses" . }}
+{{- $findsMachines := and (eq .Values.external.type "NodePort") (not .Values.external.host) }}
+{{- $readsNodes := dict }}
+{{- if include "millrace.locates" . }}{{ $_ := set $readsNodes "broker" (or .Values.placement.rackFromZone $findsMachines) }}{{ end }}
+{{- if include "millrace.keepsSecrets" . }}{{ $_ := set $readsNodes "secrets" (and $certifies $findsMachines) }}{{ end }}
+{{- range $who, $reads := $readsNodes }}
+{{- $name := print $.Release.Name "-" $who }}
+{{- $metadata := include "millrace.metadata" (list $ $who) }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- $metadata | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- $metadata | nindent 2 }}
+rules:
+  {{- if $reads }}
+  - {apiGroups: [""], resources: [pods], verbs: [get]}
+  {{- end }}
+  {{- if eq $who "secrets" }}
+  - {apiGroups: [""], resources: [secrets], verbs: [create]}
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get, update]
+    resourceNames:
+      {{- range list "admin" "authority" "trust" "controller-tls" "broker-tls" }}
+      - {{ $.Release.Name }}-{{ . }}
+      {{- end }}
+  {{- if $certifies }}
+  - {apiGroups: [""], resources: [services], verbs: [list]}
+  {{- end }}
+  {{- else if $.Values.external.type }}
+  - {apiGroups: [""], resources: [services], verbs: [get]}
+  {{- if $certifies }}
+  - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [{{ $name }}-tls]}
+  {{- end }}
+  {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  {{- $metadata | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote $.Release.Namespace }}}]
+{{- if $reads }}
+{{- $everywhere := print $.Release.Namespace ":" $name }}
+{{- $metadata = set (omit (fromYaml $metadata) "namespace") "name" $everywhere | toYaml }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  {{- $metadata | nindent 2 }}
+rules:
+  - {apiGroups: [""], resources: [nodes], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  {{- $metadata | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $everywhere }}}
+subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote $.Release.Namespace }}}]
+{{- end }}
+{{- end }}

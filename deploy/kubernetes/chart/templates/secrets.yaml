@@ -1,0 +1,68 @@
+{{/* No key and no password is rendered: they are made in the cluster, so manifests are the same each time and can be published. */}}
+{{- if include "millrace.keepsSecrets" . }}
+{{- $part := list $ "secrets" }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  {{- include "millrace.metadata" $part | nindent 2 }}
+spec:
+  replicas: 1
+  # Two that were told different names would take turns at renewing.
+  strategy: {type: Recreate}
+  selector:
+    matchLabels:
+      {{- include "millrace.selector" $part | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "millrace.selector" $part | nindent 8 }}
+    spec:
+      {{- include "millrace.pod" (list $ "controller") | nindent 6 }}
+      serviceAccountName: {{ .Release.Name }}-secrets
+      containers:
+        - name: secrets
+          {{- include "millrace.container" $ | nindent 10 }}
+          command: [millrace, kubernetes, secrets]
+          args:
+            - --release={{ .Release.Name }}
+            {{- if not .Values.admin.existingSecret }}
+            - --admin=admin
+            {{- end }}
+            {{- if eq .Values.tls.source "generated" }}
+            - --valid={{ .Values.tls.validDays }}d
+            {{- range list "controller" "broker" }}
+            - {{ printf "--%s-names=%s" . (include "millrace.certifiedNames" (list $ .)) | quote }}
+            {{- end }}
+            {{- end }}
+            {{- if include "millrace.certifiesAddresses" . }}
+            - --services=app.kubernetes.io/name=millrace,app.kubernetes.io/instance={{ .Release.Name }},app.kubernetes.io/component=external
+            {{- end }}
+          env:
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+          resources:
+            requests: {cpu: 10m, memory: 16Mi}
+            limits: {cpu: 500m, memory: 64Mi}
+{{- end }}
+{{- if eq .Values.tls.source "certManager" }}
+{{- range $role := list "controller" "broker" }}
+{{- $names := dict "dnsNames" list "ipAddresses" list }}
+{{- range include "millrace.certifiedNames" (list $ $role) | replace "$(NAMESPACE)" $.Release.Namespace | splitList "," }}
+  {{- $kind := regexMatch "^[0-9.]+$|:" . | ternary "ipAddresses" "dnsNames" }}
+  {{- $_ := set $names $kind (append (get $names $kind) .) }}
+{{- end }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  {{- include "millrace.metadata" (list $ $role) | nindent 2 }}
+spec:
+  secretName: {{ include "millrace.tlsSecret" (list $ $role) }}
+  commonName: {{ $.Release.Name }}-{{ $role }}
+  {{- toYaml $names | nindent 2 }}
+  duration: {{ mul $.Values.tls.validDays 24 }}h0m0s
+  usages: [server auth, client auth, digital signature]
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
+  issuerRef: {{ toJson $.Values.tls.certManager.issuerRef }}
+{{- end }}
+{{- end }}

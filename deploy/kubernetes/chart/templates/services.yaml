@@ -1,0 +1,63 @@
+{{/* Every Service leads to pods that are not ready, too: nodes must find each other to become so, and a broker that catches up
+     serves what it leads. */}}
+{{- range $role, $port := dict "controller" 9093 "broker" 9091 }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "millrace.metadata" (list $ $role) | nindent 2 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "millrace.selector" (list $ $role) | nindent 4 }}
+  ports:
+    - {name: tcp-{{ $role }}, port: {{ $port }}}
+    - {name: metrics, port: 9404}
+{{- end }}
+---
+# Where clients begin. Its name has the address of every broker, so that they can try the next when one is away.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "millrace.metadata" (list $ "" "bootstrap") | nindent 2 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "millrace.selector" (list $ "broker") | nindent 4 }}
+  ports:
+    - {name: tcp-clients, port: 9092}
+{{- $external := .Values.external }}
+{{- if $external.type }}
+{{- range $place, $id := prepend (until (int .Values.broker.replicas)) "bootstrap" }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "millrace.metadata" (list $ (eq $place 0 | ternary "external" (printf "broker-%v-external" $id)) "external") | nindent 2 }}
+  {{- with $external.annotations }}
+  annotations:
+    {{- range $key, $value := . }}
+    {{ quote $key }}: {{ include "millrace.text" $value | replace "{id}" (toString $id) | quote }}
+    {{- end }}
+  {{- end }}
+spec:
+  type: {{ $external.type }}
+  publishNotReadyAddresses: true
+  {{- if and (eq $external.type "LoadBalancer") $external.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson $external.loadBalancerSourceRanges }}
+  {{- end }}
+  selector:
+    {{- include "millrace.selector" (list $ "broker") | nindent 4 }}
+    {{- if $place }}
+    statefulset.kubernetes.io/pod-name: {{ $.Release.Name }}-broker-{{ $id }}
+    {{- end }}
+  ports:
+    - name: tcp-external
+      port: 9094
+      {{- if and (eq $external.type "NodePort") $external.firstNodePort }}
+      nodePort: {{ add $external.firstNodePort $place }}
+      {{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,5 @@
+# What `monitoring.enabled` adds to ../plain. Needs the Prometheus Operator.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: millrace
+resources: [rendered.yaml]
