@@ -101,3 +101,16 @@ fn a_taken_port_is_a_clear_end() {
     assert!(text.contains(&port), "{text}");
     assert!(text.contains(" WARN "), "{text}");
 }
+
+/// BC-055.
+#[test]
+fn an_advertised_address_that_leads_nowhere_is_refused() {
+    refused(
+        &["advertised.listeners=PLAINTEXT://0.0.0.0:9092"],
+        &["advertised.listeners", "0.0.0.0"],
+    );
+    refused(
+        &["listeners=OUTSIDE://127.0.0.1:0"],
+        &["listener.security.protocol.map", "OUTSIDE"],
+    );
+}

@@ -8,6 +8,7 @@
 //! cargo show access                    clients log in by every mechanism, and tools print what they print against Apache Kafka
 //! cargo show hosts                     three replicas under load while disks, descriptors and brokers end; needs root
 //! cargo show network                   six machines by TLS, certificates exchanged, clients served and refused; needs root
+//! cargo show kubernetes                StatefulSets under load while pods, volumes and machines go; needs a cluster to spare
 //! cargo show mutants                   every planted fault, with its judge
 //! cargo show sim --minutes N           the hunt lasts so long; under ten minutes it does not hold
 //! ```
@@ -16,11 +17,14 @@
 use std::process::ExitCode;
 
 use tests::enclosure;
-use tests::show::{Board, access, hosts, mutants, network, path, sim, whole};
+use tests::show::{Board, access, hosts, kubernetes, mutants, network, path, sim, whole};
 
 fn main() -> ExitCode {
     let mut words = std::env::args().skip(1);
     let Some(name) = words.next() else { return usage() };
+    if name == kubernetes::in_pod::NAME {
+        return kubernetes::in_pod::run(&words.collect::<Vec<_>>());
+    }
     let (mut only, mut mutant, mut minutes) = (Vec::new(), None, None);
     while let Some(word) = words.next() {
         match (word.as_str(), words.next()) {
@@ -42,6 +46,7 @@ fn main() -> ExitCode {
         ("whole", None) => whole::show(&mut board),
         ("access", None) => access::show(&mut board),
         ("hosts", None) => hosts::show(&mut board),
+        ("kubernetes", None) => kubernetes::show(&mut board),
         ("network", None) => network::show(&mut board),
         ("mutants", None) => mutants::rows(&mut board, mutants::ALL),
         ("path", Some(mutant)) => path::mutants::one(&mut board, &mutant),
@@ -69,7 +74,7 @@ fn enclosed(name: &str) -> ExitCode {
 
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
-    eprintln!("cargo show access|hosts|network [--only PREFIX]…");
+    eprintln!("cargo show access|hosts|kubernetes|network [--only PREFIX]…");
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show sim [--only PREFIX]… [--minutes N]");
     ExitCode::from(2)

@@ -8,6 +8,7 @@ pub mod ask;
 pub mod binaries;
 pub mod cases;
 pub mod certificates;
+pub mod chart;
 pub mod clients;
 pub mod cluster;
 pub mod conformance;

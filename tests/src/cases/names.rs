@@ -10,7 +10,7 @@ use crate::raw::requests::NewTopic;
 use crate::{ask, wait};
 
 /// BC-048: a broker and a controller come back at new addresses; only their names stay.
-pub fn new_addresses(cluster: &mut Cluster) -> Result<String> {
+pub fn new_addresses(cluster: &mut Cluster, within: Duration) -> Result<String> {
     let name = "bc-048";
     let elsewhere = cluster.address(broker(1))?;
     ask::create(
@@ -24,10 +24,10 @@ pub fn new_addresses(cluster: &mut Cluster) -> Result<String> {
     let began = Instant::now();
     cluster.start(broker(2))?;
     cluster.start(controller(2))?;
-    ask::everything_in_sync(&elsewhere, name, Duration::from_secs(10))?;
-    settled(cluster, Duration::from_secs(10))?;
+    ask::everything_in_sync(&elsewhere, name, within)?;
+    settled(cluster, within)?;
     let took = began.elapsed();
-    ensure!(took < Duration::from_secs(10), "it took {took:?}");
+    ensure!(took < within, "it took {took:?}");
     for id in [cluster.brokers(), cluster.controllers()].concat() {
         ensure!(cluster.runs(id), "node {id} ended");
     }
@@ -38,7 +38,7 @@ pub fn new_addresses(cluster: &mut Cluster) -> Result<String> {
 }
 
 /// BC-049: nodes start while no controller's name resolves. The cluster must only have been prepared.
-pub fn names_come_late(cluster: &mut Cluster, late: Duration) -> Result<String> {
+pub fn names_come_late(cluster: &mut Cluster, late: Duration, within: Duration) -> Result<String> {
     let (brokers, controllers) = (cluster.brokers(), cluster.controllers());
     controllers.iter().try_for_each(|id| cluster.unresolve(*id))?;
     for id in brokers.iter().chain(&controllers) {
@@ -53,9 +53,7 @@ pub fn names_come_late(cluster: &mut Cluster, late: Duration) -> Result<String> 
     }
     controllers.iter().try_for_each(|id| cluster.resolve(*id))?;
     let began = Instant::now();
-    wait::until("a quorum", Duration::from_secs(5), || {
-        crate::quorum::active(cluster)
-    })?;
+    wait::until("a quorum", within, || crate::quorum::active(cluster))?;
     let quorum = began.elapsed();
     cluster.wait_until_serving()?;
     let serving = began.elapsed();

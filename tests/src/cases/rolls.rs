@@ -17,7 +17,7 @@ use crate::siege::{self, PARTITIONS, Siege};
 use crate::{ask, wait, watch};
 
 /// How soon a broker that was stopped in order must be back.
-const BACK_WITHIN: Duration = Duration::from_secs(5);
+pub const BACK_WITHIN: Duration = Duration::from_secs(5);
 
 fn another(cluster: &Cluster, than: NodeId) -> Result<String> {
     let other = cluster
@@ -35,20 +35,18 @@ fn lists(address: &str, id: NodeId) -> Result<()> {
 }
 
 /// TERM, start at once; how long until another broker lists it again.
-fn back_after_term(cluster: &mut Cluster, id: NodeId) -> Result<Duration> {
+fn back_after_term(cluster: &mut Cluster, id: NodeId, within: Duration) -> Result<Duration> {
     let elsewhere = another(cluster, id)?;
     cluster.term(id)?;
     let began = Instant::now();
     cluster.start(id)?;
-    wait::until(&format!("broker {id} is back"), BACK_WITHIN, || {
-        lists(&elsewhere, id)
-    })?;
+    wait::until(&format!("broker {id} is back"), within, || lists(&elsewhere, id))?;
     Ok(began.elapsed())
 }
 
 /// BC-002: a broker that was stopped in order may come back at once; a second live process with its id may not.
-pub fn quick_restart(cluster: &mut Cluster, id: NodeId) -> Result<String> {
-    let took = back_after_term(cluster, id)?;
+pub fn quick_restart(cluster: &mut Cluster, id: NodeId, within: Duration) -> Result<String> {
+    let took = back_after_term(cluster, id, within)?;
     let elsewhere = another(cluster, id)?;
     let own = cluster.address(id)?;
     let mut twin = cluster.twin(id)?;
@@ -84,7 +82,7 @@ pub fn busy_metadata(cluster: &mut Cluster, id: NodeId) -> Result<String> {
         }
         Ok(())
     });
-    let took = back_after_term(cluster, id);
+    let took = back_after_term(cluster, id, BACK_WITHIN);
     over.store(true, Ordering::Relaxed);
     writer
         .join()

@@ -6,6 +6,7 @@
 
 pub mod access;
 pub mod hosts;
+pub mod kubernetes;
 pub mod mutants;
 pub mod network;
 pub mod path;
@@ -63,6 +64,17 @@ impl Board {
             Err(error) => (false, format!("{error:#}")),
         };
         self.put(what, &figure, held, began);
+    }
+
+    /// Measures a row that others stand on, wanted or not, and gives what it made.
+    pub fn basis<T>(&mut self, what: &str, make: impl FnOnce() -> Result<(T, String)>) -> Option<T> {
+        let began = Instant::now();
+        let made = make();
+        match &made {
+            Ok((_, figure)) => self.put(what, figure, true, began),
+            Err(error) => self.put(what, &format!("{error:#}"), false, began),
+        }
+        made.ok().map(|(made, _)| made)
     }
 
     fn put(&mut self, what: &str, figure: &str, held: bool, began: Instant) {

@@ -36,7 +36,7 @@ const ONE_BROKER: &[Case] = &[
 
 const THREE_BROKERS: &[Case] = &[
     ("case BC-002 quick restart", |cluster| {
-        rolls::quick_restart(cluster, broker(1))
+        rolls::quick_restart(cluster, broker(1), rolls::BACK_WITHIN)
     }),
     ("case BC-009 busy metadata", |cluster| {
         rolls::busy_metadata(cluster, broker(2))
@@ -111,11 +111,11 @@ pub fn rows(board: &mut Board) {
     });
     board.row("case BC-048 new addresses", || {
         let mut cluster = Cluster::builder().controllers(3).brokers(3).named().start()?;
-        names::new_addresses(&mut cluster)
+        names::new_addresses(&mut cluster, Duration::from_secs(10))
     });
     board.row("case BC-049 names come late", || {
         let mut cluster = Cluster::builder().controllers(3).brokers(3).named().prepare()?;
-        names::names_come_late(&mut cluster, Duration::from_secs(20))
+        names::names_come_late(&mut cluster, Duration::from_secs(20), Duration::from_secs(5))
     });
     board.row("case BC-063 idle producer", || {
         let expiration = Duration::from_secs(3);

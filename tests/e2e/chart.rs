@@ -1,0 +1,210 @@
+//! The chart and the plain manifests, as far as they can be judged without Kubernetes; `cargo show kubernetes` runs them.
+
+use metadata::config::{BrokerSettings, ControllerSettings, NodeConfig, Role};
+use serde_json::{Value, json};
+use tests::chart::{examine, helm, kustomized, objects, path, rendered, values};
+
+/// Between them they take every branch of the templates.
+fn variants() -> Vec<Value> {
+    let given = json!({ "secret": "nodes", "subject": "CN=nodes,O=Shop" });
+    vec![
+        json!({}),
+        json!({ "external": { "type": "NodePort", "firstNodePort": 31000 }, "monitoring": { "enabled": true } }),
+        json!({
+            "external": { "type": "LoadBalancer", "host": "kafka-{id}.example.com", "annotations": { "a": "{id}" } },
+            "tls": { "source": "certManager", "certManager": { "issuerRef": { "name": "shop" } } },
+            "clients": { "protocol": "SSL" },
+            "controller": { "replicas": 5, "tolerations": [{ "operator": "Exists" }] },
+        }),
+        json!({
+            "tls": { "source": "existing", "existing": { "broker": given, "controller": given } },
+            "admin": { "existingSecret": "boss" },
+            "placement": { "rackFromZone": false },
+            "ownVolumes": false,
+        }),
+        values("laptop.yaml").unwrap(),
+    ]
+}
+
+#[test]
+fn the_plain_manifests_are_what_the_chart_renders() {
+    for (folders, values) in [
+        (&["plain"][..], json!({})),
+        (&["restricted"], json!({ "ownVolumes": false })),
+        (
+            &["plain", "monitoring"],
+            json!({ "monitoring": { "enabled": true } }),
+        ),
+    ] {
+        let plain: Vec<_> = folders
+            .iter()
+            .map(|folder| kustomized(&path(folder)).unwrap())
+            .collect();
+        let plain = objects(&plain.join(&b"---\n"[..])).unwrap();
+        let chart = objects(&rendered(&values).unwrap()).unwrap();
+        assert_eq!(
+            plain.len(),
+            chart.len(),
+            "{folders:?}: run deploy/kubernetes/render"
+        );
+        for (plain, chart) in plain.iter().zip(&chart) {
+            assert_eq!(plain, chart, "{folders:?}: run deploy/kubernetes/render");
+        }
+    }
+    assert_eq!(
+        values("Chart.yaml").unwrap()["appVersion"],
+        env!("CARGO_PKG_VERSION")
+    );
+}
+
+#[test]
+fn every_variant_passes_the_lints_and_fits_the_schemas() {
+    let mut all = Vec::new();
+    for values in variants() {
+        helm("lint --strict", &values).unwrap();
+        all.extend(rendered(&values).unwrap());
+    }
+    examine("schemas", &all).unwrap();
+    let misspelt = String::from_utf8(all)
+        .unwrap()
+        .replace("maxUnavailable", "maxUnavailible");
+    let refused = examine("schemas", misspelt.as_bytes()).unwrap_err();
+    assert!(refused.to_string().contains("maxUnavailible"), "{refused}");
+}
+
+/// What the first pod of each StatefulSet is told, as the kubelet fills it in: the broker, then the controller.
+fn configurations(values: &Value) -> Vec<NodeConfig> {
+    let pair = |argument: &Value| {
+        let mut text = argument.as_str()?.strip_prefix("--set=")?.replace("$$", "\0");
+        for (name, value) in [
+            ("ORDINAL", "0"),
+            ("POD", "pod-0"),
+            ("NAMESPACE", "shop"),
+            ("ADMIN", "admin"),
+        ] {
+            text = text.replace(&format!("$({name})"), value);
+        }
+        assert!(!text.contains("$("), "{text}");
+        let (key, value) = text.split_once('=')?;
+        Some((key.to_owned(), value.replace('\0', "$")))
+    };
+    let told = |set: &Value| {
+        let arguments = set["spec"]["template"]["spec"]["containers"][0]["args"].as_array();
+        let sets: Vec<_> = arguments.unwrap().iter().filter_map(pair).collect();
+        NodeConfig::resolve(None, &[], &sets).unwrap()
+    };
+    let all = objects(&rendered(values).unwrap()).unwrap();
+    all.iter()
+        .filter(|object| object["kind"] == "StatefulSet")
+        .map(told)
+        .collect()
+}
+
+#[test]
+fn nodes_take_what_every_variant_tells_them() {
+    for values in variants() {
+        let voters = values["controller"]["replicas"].as_u64().unwrap_or(3);
+        let known = |config: NodeConfig| {
+            assert_eq!(config.warnings(), []);
+            let voters = match config.role() {
+                Role::Broker => BrokerSettings::from_config(&config).unwrap().controllers.len(),
+                Role::Controller => ControllerSettings::from_config(&config).unwrap().voters.len(),
+            };
+            (config.node_id().0, voters as u64)
+        };
+        let known: Vec<_> = configurations(&values).into_iter().map(known).collect();
+        assert_eq!(known, [(0, voters), (9000, voters)]);
+    }
+}
+
+#[test]
+fn keys_reach_a_node_as_people_write_them() {
+    let rack = "a: \"b\" $(POD) $$ #c";
+    let told = configurations(&json!({
+        "config": { "log.retention.bytes": 107_374_182_400_u64, "min": { "insync": { "replicas": 3 } }, "num.partitions": 4 },
+        "broker": { "config": {
+            "broker.rack": rack, "num.partitions": 8, "ssl.allow.san.changes": false, "authorizer.class.name": "",
+            "sasl.enabled.mechanisms": ["SCRAM-SHA-256", "SCRAM-SHA-512"],
+        } },
+    }));
+    for (key, text) in [
+        ("log.retention.bytes", "107374182400"),
+        ("min.insync.replicas", "3"),
+        ("broker.rack", rack),
+        ("num.partitions", "8"),
+        ("ssl.allow.san.changes", "false"),
+        ("authorizer.class.name", ""),
+        ("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512"),
+    ] {
+        assert_eq!(told[0].given_text(key), Some(text), "{key}");
+    }
+    assert_eq!(told[1].given_text("num.partitions"), Some("4"));
+}
+
+#[test]
+fn values_that_cannot_work_are_refused_by_name() {
+    for (values, named) in [
+        (json!({ "brokers": {} }), "brokers"),
+        (json!({ "controller": { "replicas": 2 } }), "controller.replicas"),
+        (
+            json!({ "broker": { "replicas": 1 } }),
+            "default.replication.factor",
+        ),
+        (
+            json!({ "config": { "super.users": "User:a" } }),
+            "clients.superUsers",
+        ),
+        (json!({ "tls": { "source": "certManager" } }), "issuerRef.name"),
+        (json!({ "tls": { "source": "existing" } }), "tls.existing"),
+        (json!({ "external": { "type": "ClusterIP" } }), "external.host"),
+        (
+            json!({ "external": { "type": "LoadBalancer", "host": "one" } }),
+            "{id}",
+        ),
+    ] {
+        let refused = rendered(&values).map(drop).unwrap_err().to_string();
+        assert!(refused.contains(named), "{values}: {refused}");
+    }
+}
+
+/// Every value that has none inside of it, with the keys that lead there.
+fn leaves(value: &Value, keys: &[String]) -> Vec<(Vec<String>, Value)> {
+    match value.as_object().filter(|inner| !inner.is_empty()) {
+        None => vec![(keys.to_vec(), value.clone())],
+        Some(inner) => {
+            let below = |(key, value)| leaves(value, &[keys, std::slice::from_ref(key)].concat());
+            inner.iter().flat_map(below).collect()
+        }
+    }
+}
+
+fn other_than(keys: &[String], value: &Value) -> Value {
+    match (keys.join(".").as_str(), value) {
+        ("image.pullPolicy", _) => json!("Never"),
+        ("placement.whenZonesAreUneven", _) => json!("DoNotSchedule"),
+        ("clients.protocol" | "external.protocol", _) => json!("SASL_PLAINTEXT"),
+        ("external.type", _) => json!("NodePort"),
+        ("tls.source", _) => json!("generated"),
+        (name, Value::Number(_)) => json!(if name.starts_with("config") { 1 } else { 7 }),
+        (_, Value::Bool(truth)) => json!(!truth),
+        (_, Value::Array(_)) => json!(["other"]),
+        (_, Value::Object(_)) => json!({ "other": "other" }),
+        _ => json!("other"),
+    }
+}
+
+#[test]
+fn every_value_changes_what_is_rendered() {
+    let variants = variants().into_iter().skip(1);
+    let variants: Vec<_> = variants
+        .map(|values| (rendered(&values).unwrap(), values))
+        .collect();
+    for (keys, value) in leaves(&values("values.yaml").unwrap(), &[]) {
+        let changes = |(before, values): &(Vec<u8>, Value)| {
+            let mut values = values.clone();
+            *keys.iter().fold(&mut values, |inner, key| &mut inner[key]) = other_than(&keys, &value);
+            rendered(&values).is_ok_and(|after| after != *before)
+        };
+        assert!(variants.iter().any(changes), "{}", keys.join("."));
+    }
+}

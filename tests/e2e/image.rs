@@ -1,0 +1,64 @@
+//! The image, unpacked as a container runtime does it.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+use tests::binaries::{binary, workspace};
+use tests::clients::run;
+
+fn output(folder: &Path, line: &str) -> String {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    let mut command = Command::new(words[0]);
+    command.args(&words[1..]).current_dir(folder);
+    String::from_utf8(run(command, &[]).unwrap()).unwrap()
+}
+
+/// The path of what a descriptor names, once its size and digest are found right.
+fn blob(folder: &Path, descriptor: &Value) -> String {
+    let digest = descriptor["digest"]
+        .as_str()
+        .unwrap()
+        .trim_start_matches("sha256:");
+    let path = format!("blobs/sha256/{digest}");
+    assert!(output(folder, &format!("sha256sum {path}")).starts_with(digest));
+    assert_eq!(descriptor["size"], folder.join(&path).metadata().unwrap().len());
+    path
+}
+
+#[test]
+fn a_program_runs_with_nothing_but_what_the_image_holds() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let mut make = Command::new(workspace().join("deploy/image/make"));
+    make.args(["--to=image.tar", "--program"])
+        .arg(binary("millrace").unwrap())
+        .current_dir(folder);
+    run(make, &[]).unwrap();
+
+    output(folder, "tar -xf image.tar");
+    let json =
+        |path: &str| serde_json::from_slice::<Value>(&std::fs::read(folder.join(path)).unwrap()).unwrap();
+    let manifest = json(&blob(folder, &json("index.json")["manifests"][0]));
+    assert_eq!(
+        json(&blob(folder, &manifest["config"]))["config"]["User"],
+        "65532:65532"
+    );
+    output(
+        folder,
+        &format!(
+            "tar --one-top-level=files -xzf {}",
+            blob(folder, &manifest["layers"][0])
+        ),
+    );
+    let as_root = if rustix::process::geteuid().is_root() {
+        ""
+    } else {
+        "--map-root-user"
+    };
+    let said = output(
+        folder,
+        &format!("unshare {as_root} --root=files /usr/bin/millrace --version"),
+    );
+    assert_eq!(said.trim(), concat!("millrace ", env!("CARGO_PKG_VERSION")));
+}

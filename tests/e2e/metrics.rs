@@ -1,0 +1,124 @@
+//! Metrics of a whole cluster: they are right, and what dashboards and alerts ask for is there.
+
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use tests::binaries::binary;
+use tests::cluster::{Cluster, NodeId, broker};
+use tests::raw::requests::NewTopic;
+use tests::{ask, chart, clients, wait, watch};
+
+const LIMIT: Duration = Duration::from_secs(60);
+
+fn scraped(cluster: &Cluster, nodes: &[NodeId]) -> Result<String> {
+    nodes
+        .iter()
+        .map(|id| Ok(watch::scrape(&cluster.watched_at(*id)?)?.body))
+        .collect()
+}
+
+/// The values of all series of a name.
+fn values(scrape: &str, name: &str) -> Vec<f64> {
+    let named = scrape
+        .lines()
+        .filter(|line| line.split([' ', '{']).next() == Some(name));
+    named
+        .map(|line| line.rsplit(' ').next().unwrap().parse().unwrap())
+        .collect()
+}
+
+fn sum(scrape: &str, name: &str) -> f64 {
+    values(scrape, name).iter().sum()
+}
+
+/// With more partitions than are shown by name.
+#[test]
+fn partitions_that_lack_a_replica_are_counted_while_they_do_and_no_longer() {
+    let mut cluster = Cluster::builder()
+        .brokers(2)
+        .set("min.insync.replicas", 2)
+        .start()
+        .unwrap();
+    ask::create(&cluster.bootstrap(), NewTopic::new("orders", 230, 2)).unwrap();
+    let counted = |cluster: &Cluster| {
+        let scrape = scraped(cluster, &[broker(1)])?;
+        assert_eq!(values(&scrape, "kafka_log_log_size").len(), 201);
+        let names = [
+            "kafka_server_replicamanager_underreplicatedpartitions",
+            "kafka_server_replicamanager_underminisrpartitioncount",
+            "kafka_cluster_partition_underminisr",
+            "kafka_cluster_partition_atminisr",
+            "kafka_server_replicamanager_isrexpands_total",
+        ];
+        Ok(names.map(|name| sum(&scrape, name) as u32))
+    };
+    cluster.term(broker(2)).unwrap();
+    wait::until_equal("one is away", LIMIT, [230, 230, 230, 0, 0], || counted(&cluster)).unwrap();
+    cluster.start(broker(2)).unwrap();
+    wait::until_equal("it is back", LIMIT, [0, 0, 0, 230, 230], || counted(&cluster)).unwrap();
+}
+
+/// What Strimzi's dashboards chart and a cluster at work has some of, behind `kafka_server_`.
+const ABOVE_ZERO: &[&str] = &[
+    "raftmetrics_append_records_rate",
+    "raftmetrics_fetch_records_rate",
+    "raftmetrics_commit_latency_avg",
+    "raftmetrics_current_epoch",
+    "raftmetrics_current_leader",
+    "raftmetrics_current_state",
+    "raftmetrics_current_vote",
+    "raftchannelmetrics_incoming_byte_total",
+    "raftchannelmetrics_outgoing_byte_total",
+    "raftchannelmetrics_request_total",
+    "raftchannelmetrics_response_total",
+    "brokermetadatametrics_last_applied_record_offset",
+];
+
+#[test]
+fn what_dashboards_and_alerts_ask_for_has_figures() {
+    let cluster = Cluster::builder().controllers(3).protected().start().unwrap();
+    ask::create(&cluster.bootstrap(), NewTopic::new("orders", 100, 1)).unwrap();
+    clients::kcat_produce(&cluster.bootstrap(), "orders", "none", b"one\n").unwrap();
+    let scrape = wait::until("all have figures", LIMIT, || {
+        let scrape = scraped(&cluster, &[cluster.controllers(), cluster.brokers()].concat())?;
+        for name in ABOVE_ZERO {
+            ensure!(0.0 < sum(&scrape, &format!("kafka_server_{name}")), "{name}");
+        }
+        Ok(scrape)
+    })
+    .unwrap();
+
+    let ends = values(&scrape, "kafka_server_raftmetrics_log_end_offset");
+    let marks = values(&scrape, "kafka_server_raftmetrics_high_watermark");
+    assert!((0..3).all(|at| marks[at] <= ends[at]), "{marks:?} {ends:?}");
+    assert_eq!(values(&scrape, "kafka_server_raft_metrics_log_end_offset"), ends);
+    assert!(0.0 < watch::value(&scrape, r#"kafka_log_log_size{topic="orders",partition="0"}"#).unwrap());
+    for file in ["alerts.yaml", "dashboard.yaml"] {
+        let text = std::fs::read_to_string(chart::path("chart/monitoring").join(file)).unwrap();
+        let names = text
+            .match_indices("{OURS")
+            .filter_map(|(at, _)| text[..at].rsplit([' ', '(']).next());
+        let names: Vec<&str> = names.filter(|name| *name != "up").collect();
+        assert!(10 < names.len());
+        names
+            .iter()
+            .for_each(|name| assert!(!values(&scrape, name).is_empty(), "{file}: {name}"));
+    }
+}
+
+#[test]
+fn every_alert_names_a_command_that_exists() {
+    for alert in chart::values("monitoring/alerts.yaml").unwrap()["alerts"]
+        .as_array()
+        .unwrap()
+    {
+        let line = alert["command"].as_str().unwrap();
+        let (mut command, words) = match line.split_once(" -- millrace ") {
+            Some((_, ours)) => (Command::new(binary("millrace").unwrap()), ours),
+            None => (chart::tool("kubectl").unwrap(), line),
+        };
+        command.args(words.split(' ')).arg("--help");
+        clients::run(command, &[]).unwrap();
+    }
+}

@@ -1,0 +1,35 @@
+"""manifests.py json|schemas, with YAML on standard input.
+
+json: prints its documents as one list. schemas: holds them against the oldest Kubernetes that the chart takes and whose schemas
+are at hand, and the three newest; unknown fields are faults.
+"""
+import json
+import sys
+
+import yaml
+
+# Kinds of other projects, which Kubernetes' schemas do not have.
+FOREIGN = ("cert-manager.io/", "monitoring.coreos.com/")
+
+
+def check(documents):
+    from kubernetes_validate import utils
+
+    minors = sorted({int(version.split(".")[1]) for version in utils.all_versions()})
+    minors = [minor for minor in minors if minor >= 28]
+    versions = [f"1.{minor}" for minor in sorted({minors[0], *minors[-3:]})]
+    distinct = {json.dumps(one): one for one in documents if not one["apiVersion"].startswith(FOREIGN)}
+    for version in versions:
+        for document in distinct.values():
+            try:
+                utils.validate(document, version, strict=True)
+            except utils.ValidationError as error:
+                sys.exit(f"{document['kind']} {document['metadata']['name']}, Kubernetes {version}: {error.message}")
+    print(f"{len(distinct)} objects fit Kubernetes {', '.join(versions)}")
+
+
+found = [document for document in yaml.safe_load_all(sys.stdin) if document]
+if sys.argv[1] == "json":
+    json.dump(found, sys.stdout)
+else:
+    check(found)

@@ -1,0 +1,85 @@
+//! The chart and the plain manifests as their users' tools read them. Nothing here speaks to a cluster.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use parking_lot::Mutex;
+use serde_json::Value;
+
+use crate::binaries::workspace;
+use crate::{clients, conformance, kafka};
+
+/// Tests that run side by side must not install side by side.
+static INSTALLING: Mutex<()> = Mutex::new(());
+
+/// Something below `deploy/kubernetes`.
+pub fn path(name: &str) -> PathBuf {
+    workspace().join("deploy/kubernetes").join(name)
+}
+
+/// `helm` or `kubectl`: the system's, or conda-forge's in the cache if the system has none.
+pub fn tool(name: &str) -> Result<Command> {
+    let _alone = INSTALLING.lock();
+    let home = kafka::cache()?.join("kubernetes");
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    let system = std::env::split_paths(&folders).find(|folder| folder.join(name).exists());
+    let program = system.unwrap_or_else(|| home.join("bin")).join(name);
+    if !program.exists() {
+        let mut install = Command::new("micromamba");
+        install
+            .args(["create", "-yq", "-c", "conda-forge", "-p"])
+            .arg(&home);
+        install.args(["kubernetes-helm=4.2", "kubernetes-client=1.34"]);
+        clients::run(install, &[]).context("Helm and kubectl are needed, or micromamba to fetch them")?;
+    }
+    Ok(Command::new(program))
+}
+
+/// Runs `tests/kubernetes/manifests.py` on YAML.
+pub fn examine(verb: &str, yaml: &[u8]) -> Result<Vec<u8>> {
+    let python = {
+        let _alone = INSTALLING.lock();
+        conformance::python_with("kubernetes-validate", "kubernetes_validate")?
+    };
+    let mut command = Command::new(python);
+    command
+        .arg(workspace().join("tests/kubernetes/manifests.py"))
+        .arg(verb);
+    clients::run(command, yaml)
+}
+
+/// The documents of YAML, by kind and name.
+pub fn objects(yaml: &[u8]) -> Result<Vec<Value>> {
+    let mut objects: Vec<Value> = serde_json::from_slice(&examine("json", yaml)?)?;
+    ensure!(!objects.is_empty(), "there is nothing");
+    objects.sort_by_key(|object| format!("{} {}", object["kind"], object["metadata"]["name"]));
+    Ok(objects)
+}
+
+/// Runs Helm on the chart, with these values over its own.
+pub fn helm(words: &str, values: &Value) -> Result<Vec<u8>> {
+    let mut command = tool("helm")?;
+    command
+        .args(words.split(' '))
+        .arg(path("chart"))
+        .args(["--values", "-"]);
+    clients::run(command, values.to_string().as_bytes())
+}
+
+/// What the release `millrace` in the namespace `millrace` would be.
+pub fn rendered(values: &Value) -> Result<Vec<u8>> {
+    helm("template --namespace millrace millrace", values)
+}
+
+/// What `kubectl apply -k` would apply.
+pub fn kustomized(folder: &Path) -> Result<Vec<u8>> {
+    let mut command = tool("kubectl")?;
+    command.arg("kustomize").arg(folder);
+    clients::run(command, &[])
+}
+
+/// A file of values in the chart.
+pub fn values(name: &str) -> Result<Value> {
+    Ok(objects(&std::fs::read(path("chart").join(name))?)?.remove(0))
+}
