@@ -106,12 +106,17 @@ impl Quorum {
     /// carried on.
     async fn keep_votes(&self) {
         let mut ticks = tokio::time::interval(REPAIR_INTERVAL);
+        let mut was_halfway = false;
         loop {
             ticks.tick().await;
             if !self.leads_live_quorum(None) {
                 continue;
             }
-            self.finish_change().await;
+            // At the second look: whoever began it may just be about to finish it.
+            let is_halfway = self.is_halfway();
+            if std::mem::replace(&mut was_halfway, is_halfway) && is_halfway {
+                self.finish_change().await;
+            }
             for id in self.addressing.voters().keys().copied() {
                 let place = self.place_of(id);
                 let moved = match &place {
@@ -129,14 +134,16 @@ impl Quorum {
 
     /// A change of the voters has two entries. Where the lead was lost between them nobody writes the second, and until then
     /// the old voters need a majority as well as the new ones: of two old ones neither could go.
-    async fn finish_change(&self) {
+    fn is_halfway(&self) -> bool {
         let known = self.raft.metrics().borrow_watched().membership_config.clone();
-        if known.membership().get_joint_config().len() < 2 {
-            return;
-        }
+        1 < known.membership().get_joint_config().len()
+    }
+
+    /// Who loses his vote by it stays a learner, or he would never hear of it.
+    async fn finish_change(&self) {
         let second = self
             .raft
-            .change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false);
+            .change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), true);
         // Otherwise the next look finds it open again.
         if let Ok(Ok(_)) = tokio::time::timeout(REPAIR_INTERVAL, second).await {
             tracing::info!("a change of the voters that was left halfway is finished");
@@ -168,10 +175,17 @@ impl Quorum {
         })
     }
 
+    /// Whether a learner is still there on that disk: one that is not would be waited for, or given a vote that nobody casts.
+    async fn answers_as(&self, id: u64, peer: &Peer) -> bool {
+        let address = self.addressing.voters().get(&id).unwrap_or(&peer.address);
+        let reply = probe(&self.addressing, id, address).await;
+        reply.is_some_and(|reply| reply.directory == peer.directory)
+    }
+
     /// Gives one controller its vote back: the old incarnation goes, the new one learns everything, then it votes.
     async fn take_back(&self, id: u64, place: Place, moved: bool) {
         let peer = match &place {
-            Place::Learner(peer) if !moved => Some(peer.clone()),
+            Place::Learner(peer) if !moved => self.answers_as(id, peer).await.then(|| peer.clone()),
             _ => self.new_incarnation(id).await,
         };
         let Some(peer) = peer else {
