@@ -9,11 +9,11 @@ use super::desk::Desk;
 
 /// Why a broker must not follow this cluster, if it must not. Returns once this controller can tell. It stays with what it
 /// said: a log that was too short grows, and is still not the one that was followed. That ends when the broker
-/// is registered anew, which it is only after it has given its past up.
+/// gives its past up: it has followed nothing then, and is registered anew.
 pub async fn refusal(desk: &Desk, broker: i32, followed: &v1::Followed) -> Option<String> {
     let registered = || Some(desk.published.image().brokers.get(&BrokerId(broker))?.epoch);
     let told = desk.strangers.lock().get(&broker).cloned();
-    if let Some((_, why)) = told.filter(|(epoch, _)| *epoch == registered()) {
+    if let Some((_, why)) = told.filter(|(epoch, _)| 0 < followed.end && *epoch == registered()) {
         return Some(why);
     }
     let why = difference(desk, followed).await?;

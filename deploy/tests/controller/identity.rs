@@ -118,11 +118,14 @@ async fn a_broker_that_followed_another_history_is_refused_with_the_next_step() 
         );
     }
 
-    let known = answer(&controllers, 5, followed(&ours, 0, 0)).await;
+    let term = controllers.status(0).await.unwrap().term;
+    let known = answer(&controllers, 5, followed(&ours, end, term)).await;
     assert!(matches!(known, Says::Registered(_)));
-    let grown = answer(&controllers, 3, followed(&ours, 0, 0)).await;
+    let grown = answer(&controllers, 3, followed(&ours, end, term)).await;
     assert!(
         matches!(grown, Says::Refused(_)),
         "the log has grown, and is still another one"
     );
+    let without_a_past = answer(&controllers, 3, followed(&ours, 0, 0)).await;
+    assert!(matches!(without_a_past, Says::Registered(_)));
 }
