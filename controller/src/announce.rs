@@ -4,6 +4,8 @@
 use metadata::delta::Delta;
 use metadata::image::Image;
 
+use crate::election::Election;
+
 /// Tells what a committed batch changed in brokers and topics.
 pub fn changes(before: &Image, delta: &Delta) {
     for (broker, after) in &delta.brokers {
@@ -44,5 +46,13 @@ pub fn changes(before: &Image, delta: &Delta) {
     let leaders_changed = delta.partitions.values().filter(elected).count();
     if 0 < leaders_changed {
         tracing::info!(partitions = leaders_changed, "leaders changed");
+    }
+    for (id, change) in &delta.partitions {
+        if Election::of(change) == Some(Election::Unclean)
+            && let (Some(topic), Some(leader)) = (before.topics.get(&id.topic), change.after.leader)
+        {
+            let partition = format!("{}-{}", topic.name, id.index.0);
+            tracing::warn!(%partition, %leader, "unclean leader election: what this replica lacks is lost");
+        }
     }
 }

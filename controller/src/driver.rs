@@ -330,13 +330,13 @@ impl Shell {
         };
         match published.application {
             Application::Applied => {
-                self.metrics.applied(&published.delta);
                 let records = match self.led {
                     Some(_) => &self.metrics.appended,
                     None => &self.metrics.fetched,
                 };
                 records.note(self.clock.now(), published.batch.records.len() as f64);
                 if self.active.borrow().is_some() {
+                    self.metrics.applied(&published.delta);
                     announce::changes(&self.published.image(), &published.delta);
                 }
                 self.published

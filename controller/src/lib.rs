@@ -9,6 +9,7 @@ mod announce;
 mod claims;
 pub mod directory;
 pub mod driver;
+mod election;
 pub mod inbox;
 mod initial;
 mod meta_properties;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use tests::binaries::binary;
-use tests::cluster::{Cluster, NodeId, broker};
+use tests::cluster::{Cluster, NodeId, broker, controller};
 use tests::raw::requests::NewTopic;
 use tests::{ask, chart, clients, wait, watch};
 
@@ -121,4 +121,35 @@ fn every_alert_names_a_command_that_exists() {
         command.args(words.split(' ')).arg("--help");
         clients::run(command, &[]).unwrap();
     }
+}
+
+#[test]
+fn an_unclean_election_is_counted_once_and_the_log_names_its_partition() {
+    let mut cluster = Cluster::builder().start().unwrap();
+    let (bootstrap, only) = (cluster.bootstrap(), controller(1));
+    ask::create(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
+    cluster.term(broker(1)).unwrap();
+    cluster.wipe(broker(1)).unwrap();
+    cluster.start_all().unwrap();
+    let counted = |cluster: &Cluster| {
+        watch::ready(&cluster.watched_at(only)?)?;
+        Ok(sum(
+            &scraped(cluster, &[only])?,
+            "kafka_controller_controllerstats_uncleanleaderelections_total",
+        ))
+    };
+    wait::until_equal("it is counted", LIMIT, 1.0, || counted(&cluster)).unwrap();
+
+    cluster.term(only).unwrap();
+    assert!(
+        cluster
+            .log(only)
+            .unwrap()
+            .contains("is lost partition=orders-0 leader=1")
+    );
+    cluster.start(only).unwrap();
+    assert_eq!(
+        wait::until("it has replayed its log", LIMIT, || counted(&cluster)).unwrap(),
+        0.0
+    );
 }

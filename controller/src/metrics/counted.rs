@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use host::{Clock, Monotonic};
 use metadata::delta::Delta;
-use metadata::image::Partition;
 use observe::{Counter, Denials, Metrics, Times, TurnedAway};
 
 use super::recent::Recent;
+use crate::election::Election;
 
 /// Everything that is counted.
 pub struct ControllerMetrics {
@@ -107,11 +107,10 @@ impl ControllerMetrics {
         })
     }
 
-    /// A committed batch was applied.
+    /// A batch of this controller was committed. The others do not count it: a sum would be threefold, and rise with every replay.
     pub fn applied(&self, delta: &Delta) {
         for partition in delta.partitions.values() {
-            let Some(before) = &partition.before else { continue };
-            match election(before, &partition.after) {
+            match Election::of(partition) {
                 Some(Election::Unclean) => self.unclean_elections.inc(),
                 Some(Election::Eligible) => self.eligible_elections.inc(),
                 Some(Election::InSync) | None => {}
@@ -128,25 +127,4 @@ impl ControllerMetrics {
     pub fn applied_at(&self) -> Monotonic {
         Monotonic(self.applied_at.load(Ordering::Relaxed))
     }
-}
-
-/// Whom a partition got for its leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Election {
-    InSync,
-    Eligible,
-    Unclean,
-}
-
-fn election(before: &Partition, after: &Partition) -> Option<Election> {
-    let leader = after
-        .leader
-        .filter(|_| after.leader_epoch != before.leader_epoch)?;
-    Some(if before.in_sync.contains(&leader) {
-        Election::InSync
-    } else if before.eligible.contains(&leader) {
-        Election::Eligible
-    } else {
-        Election::Unclean
-    })
 }

@@ -88,7 +88,7 @@ spec:
             summary: "{{ $value }} partitions lack a replica."
             description: "Explained by: kubectl -n millrace exec statefulset/millrace-controller -- millrace status"
         - alert: MillraceUncleanElection
-          expr: 'increase(kafka_controller_controllerstats_uncleanleaderelections_total{namespace="millrace",millrace_cluster="millrace"}[10m]) > 0 and on (pod) kafka_controller_kafkacontroller_activecontrollercount{namespace="millrace",millrace_cluster="millrace"} == 1'
+          expr: 'increase(kafka_controller_controllerstats_uncleanleaderelections_total{namespace="millrace",millrace_cluster="millrace"}[10m]) > 0'
           for: 0m
           labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:

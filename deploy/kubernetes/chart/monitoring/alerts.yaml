@@ -26,9 +26,7 @@ alerts:
     summary: "{{ $value }} partitions lack a replica."
     command: exec statefulset/RELEASE-controller -- millrace status
   - name: UncleanElection
-    when: >-
-      increase(kafka_controller_controllerstats_uncleanleaderelections_total{OURS}[10m]) > 0
-      and on (pod) kafka_controller_kafkacontroller_activecontrollercount{OURS} == 1
+    when: increase(kafka_controller_controllerstats_uncleanleaderelections_total{OURS}[10m]) > 0
     for: 0m
     severity: critical
     summary: A replica that was not in sync became a leader; records may be lost.

@@ -1,0 +1,31 @@
+//! How a partition came by its leader, as far as a committed change shows it.
+
+use metadata::delta::PartitionDelta;
+
+/// Whom a partition got for its leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Election {
+    /// One of the ISR.
+    InSync,
+    /// One that was known to hold all that is committed.
+    Eligible,
+    /// Any other.
+    Unclean,
+}
+
+impl Election {
+    /// The one in a change, if there is one.
+    pub fn of(PartitionDelta { before, after }: &PartitionDelta) -> Option<Election> {
+        let before = before.as_ref()?;
+        let leader = after
+            .leader
+            .filter(|_| after.leader_epoch != before.leader_epoch)?;
+        Some(if before.in_sync.contains(&leader) {
+            Election::InSync
+        } else if before.eligible.contains(&leader) {
+            Election::Eligible
+        } else {
+            Election::Unclean
+        })
+    }
+}
