@@ -208,3 +208,19 @@ fn every_value_changes_what_is_rendered() {
         assert!(variants.iter().any(changes), "{}", keys.join("."));
     }
 }
+
+#[test]
+fn brokers_start_again_when_their_outside_addresses_change() {
+    let brokers = |external: Value| {
+        let all = objects(&rendered(&json!({ "external": external })).unwrap()).unwrap();
+        all.into_iter()
+            .find(|object| object["kind"] == "StatefulSet")
+            .unwrap()
+    };
+    let before = brokers(json!({ "type": "NodePort" }));
+    assert_ne!(before, brokers(json!({ "type": "LoadBalancer" })));
+    assert_ne!(
+        before,
+        brokers(json!({ "type": "NodePort", "firstNodePort": 31000 }))
+    );
+}

@@ -98,7 +98,7 @@ admin:
 tls:
   # Where the nodes' certificates come from: generated, certManager or existing.
   source: generated
-  # Of generated and certManager. Both renew when a third is left.
+  # Of generated and certManager. Both renew when a third is left; `millrace status --check` complains when 30 days are.
   validDays: 365
   # More names and addresses at which brokers are dialled.
   extraNames: []

@@ -24,6 +24,10 @@ spec:
         {{- merge (include "millrace.selector" $part | fromYaml) $own.podLabels | toYaml | nindent 8 }}
       annotations:
         {{- merge (dict "kubectl.kubernetes.io/default-container" "kafka") $own.podAnnotations | toYaml | nindent 8 }}
+        {{- if and $isBroker $.Values.external.type }}
+        # A broker learns its address when it starts, so it starts again with another kind of Service.
+        millrace/external: {{ pick $.Values.external "type" "firstNodePort" "annotations" | toJson | sha256sum | trunc 16 | quote }}
+        {{- end }}
     spec:
       {{- include "millrace.pod" $part | nindent 6 }}
       automountServiceAccountToken: false

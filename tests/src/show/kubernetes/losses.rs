@@ -110,7 +110,7 @@ pub fn without_readiness(release: &Release) -> Result<String> {
         .millrace("status --check")
         .err()
         .context("no partition was lost")?;
-    ensure!(said.to_string().contains("no leader"), "{said}");
+    ensure!(said.to_string().contains("without a leader"), "{said}");
     release.millrace("config set brokers unclean.leader.election.enable=true")?;
     release.settled()?;
     release.millrace("config set brokers --delete unclean.leader.election.enable")?;
