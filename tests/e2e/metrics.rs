@@ -89,6 +89,12 @@ fn what_dashboards_and_alerts_ask_for_has_figures() {
     })
     .unwrap();
 
+    assert!(
+        0.0 < sum(
+            &scrape,
+            "kafka_controller_kafkacontroller_newactivecontrollerscount"
+        )
+    );
     let ends = values(&scrape, "kafka_server_raftmetrics_log_end_offset");
     let marks = values(&scrape, "kafka_server_raftmetrics_high_watermark");
     assert!((0..3).all(|at| marks[at] <= ends[at]), "{marks:?} {ends:?}");

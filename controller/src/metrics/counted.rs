@@ -59,10 +59,15 @@ impl ControllerMetrics {
         let of = |kind: &str, name: &str, help: &str| {
             metrics.counter(&format!("kafka_controller_{kind}_{name}"), help)
         };
-        let of_controller = |name: &str, help: &str| {
-            let name = format!("kafka_controller_kafkacontroller_{name}");
-            metrics.released_as(&name, &format!("{name}_total"));
-            metrics.counter(&name, help)
+        // Kafka has these as gauges; they were released as counters.
+        let of_controller = |name: &str, help: &'static str| {
+            let counter = of("kafkacontroller", &format!("{name}_total"), help);
+            let (name, same) = (
+                format!("kafka_controller_kafkacontroller_{name}"),
+                counter.clone(),
+            );
+            metrics.gathered(move |gathered| gathered.gauge(&name, help, same.get() as f64));
+            counter
         };
         let times = |name: &str, help: &str| {
             metrics.times(&format!("kafka_controller_controllereventmanager_{name}"), help)

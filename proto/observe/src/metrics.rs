@@ -55,7 +55,7 @@ impl Metrics {
         metrics
     }
 
-    /// A counter; its name ends with `_total`, unless Kafka has it as a gauge.
+    /// A counter; its name ends with `_total`.
     ///
     /// # Panics
     /// If the name is taken or is no name, here and below: names are constants of the caller.
