@@ -39,7 +39,8 @@ pub async fn desk(dir: &Path, active: watch::Receiver<Option<Term>>, space: watc
     let (quorum, _) = starting.await.unwrap();
     quorum.found().await.unwrap();
     let mut changes = quorum.changes();
-    while quorum.standing().leads().is_none() {
+    // It leads a moment before its founding is committed, and is not ready until then.
+    while quorum.standing().leads().is_none() || quorum.lack().is_some() {
         changes.next().await;
     }
     let clock = Arc::new(OsClock::new());
