@@ -41,9 +41,13 @@ fn partitions_that_lack_a_replica_are_counted_while_they_do_and_no_longer() {
         .start()
         .unwrap();
     ask::create(&cluster.bootstrap(), NewTopic::new("orders", 230, 2)).unwrap();
+    wait::until_equal("its logs are shown", LIMIT, 201, || {
+        Ok(values(&scraped(&cluster, &[broker(1)])?, "kafka_log_log_size").len())
+    })
+    .unwrap();
     let counted = |cluster: &Cluster| {
         let scrape = scraped(cluster, &[broker(1)])?;
-        ensure!(values(&scrape, "kafka_log_log_size").len() == 201);
+        assert_eq!(values(&scrape, "kafka_log_log_size").len(), 201);
         let names = [
             "kafka_server_replicamanager_underreplicatedpartitions",
             "kafka_server_replicamanager_underminisrpartitioncount",
