@@ -80,6 +80,10 @@ pub fn of_refusal(refusal: &Refusal) -> ErrorCode {
         RefusalKind::UnsupportedSaslMechanism => ErrorCode::UNSUPPORTED_SASL_MECHANISM,
         RefusalKind::ResourceNotFound => ErrorCode::RESOURCE_NOT_FOUND,
         RefusalKind::DuplicateResource => ErrorCode::DUPLICATE_RESOURCE,
+        RefusalKind::NoReassignmentInProgress => ErrorCode::NO_REASSIGNMENT_IN_PROGRESS,
+        RefusalKind::DuplicateVoter => ErrorCode::DUPLICATE_VOTER,
+        RefusalKind::VoterNotFound => ErrorCode::VOTER_NOT_FOUND,
+        RefusalKind::ControllerNotRegistered => ErrorCode::CONTROLLER_ID_NOT_REGISTERED,
         RefusalKind::Unspecified | RefusalKind::ProducerIdsExhausted | RefusalKind::DecisionFailed => {
             ErrorCode::UNKNOWN_SERVER_ERROR
         }

@@ -1,6 +1,7 @@
 //! How a partition came by its leader, as far as a committed change shows it.
 
 use metadata::delta::PartitionDelta;
+use metadata::record::LeaderRecovery;
 
 /// Whom a partition got for its leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,12 +21,16 @@ impl Election {
         let leader = after
             .leader
             .filter(|_| after.leader_epoch != before.leader_epoch)?;
-        Some(if before.in_sync.contains(&leader) {
-            Election::InSync
-        } else if before.eligible.contains(&leader) {
-            Election::Eligible
-        } else {
-            Election::Unclean
-        })
+        // The change that takes the last new replica into the ISR also ends a reassignment, and may make it the leader.
+        let has_joined = before.is_reassigning() && after.recovery == LeaderRecovery::Recovered;
+        Some(
+            if before.in_sync.contains(&leader) || (has_joined && !before.in_sync.is_empty()) {
+                Election::InSync
+            } else if before.eligible.contains(&leader) {
+                Election::Eligible
+            } else {
+                Election::Unclean
+            },
+        )
     }
 }

@@ -6,10 +6,12 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Each with its judges: `tests/power_loss.rs` for the first two, `tests/turmoil` for all.
-const NAMES: [&str; 3] = [
+const NAMES: [&str; 5] = [
     "commit_before_sync",
     "vote_not_synced",
     "snapshot_without_next_offset",
+    "two_changes_at_once",
+    "old_incarnation_votes",
 ];
 
 /// One more than the place in [`NAMES`]; 0 is none.
@@ -43,4 +45,14 @@ pub(crate) fn vote_not_synced() -> bool {
 /// A snapshot does not say where its image ends.
 pub(crate) fn snapshot_without_next_offset() -> bool {
     is_selected("snapshot_without_next_offset")
+}
+
+/// Everybody who waits for a vote gets it together.
+pub(crate) fn two_changes_at_once() -> bool {
+    is_selected("two_changes_at_once")
+}
+
+/// A controller answers for whichever directory has its id's vote.
+pub(crate) fn old_incarnation_votes() -> bool {
+    is_selected("old_incarnation_votes")
 }

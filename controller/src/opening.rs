@@ -6,7 +6,6 @@
 //! `meta.properties` names a cluster only once the floor file is there, and the floor holds the last vote. Must not delete
 //! anything.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,7 +18,7 @@ use metadata::ids::DirectoryId;
 use parking_lot::Mutex;
 
 use crate::directory::Directory;
-use crate::quorum::{self, Addressing, Dial, Layout, Opened, Unusable};
+use crate::quorum::{self, Addressing, Contacts, Dial, Layout, Opened, Unusable};
 
 /// The metadata log's folder, under Kafka's name for its only partition.
 const LOG_DIR: &str = "__cluster_metadata-0";
@@ -90,6 +89,7 @@ pub struct Opening<'a> {
     directory: Directory,
     layout: Layout,
     dial: Dial,
+    contacts: Contacts,
 }
 
 impl<'a> Opening<'a> {
@@ -112,6 +112,7 @@ impl<'a> Opening<'a> {
             directory,
             layout,
             dial,
+            contacts: contacts(settings),
         }
     }
 
@@ -127,7 +128,7 @@ impl<'a> Opening<'a> {
         let has_cluster = self.directory.cluster_id().is_some();
         match unnamed.clone() {
             // Its own log may name the directory of an only controller.
-            Some(why) if !self.is_alone() || !has_floor => return Ok(Found::Damaged(why)),
+            Some(why) if !self.contacts.is_alone() || !has_floor => return Ok(Found::Damaged(why)),
             None if has_cluster && !has_floor && self.directory.unnamed().is_none() => {
                 return Ok(Found::Damaged("its floor file is gone or empty".into()));
             }
@@ -140,7 +141,7 @@ impl<'a> Opening<'a> {
         };
         if !has_cluster && !opened.is_pristine() {
             let why = unnamed.unwrap_or_else(|| "meta.properties names no cluster".into());
-            if !self.is_alone() {
+            if !self.contacts.is_alone() {
                 return Ok(Found::Damaged(why));
             }
             if self.settings.cluster_id.is_none() {
@@ -157,23 +158,15 @@ impl<'a> Opening<'a> {
     /// Takes the id that the log gives to the directory of an only controller: `meta.properties` may have lost it, and
     /// nobody else can have promised anything since.
     fn be_named_by(&mut self, opened: &Opened) -> io::Result<()> {
-        let named = opened.directory_of_only(quorum::raft_id(self.settings.node_id));
+        let named = opened.directory_of_only(self.settings.node_id);
         let named = named.and_then(|named| named.parse().ok()).map(DirectoryId);
         match named {
-            Some(id) if self.is_alone() && id != self.directory.id() => {
+            Some(id) if self.contacts.is_alone() && id != self.directory.id() => {
                 tracing::warn!(directory = %id, "meta.properties had lost the id that the metadata log names");
                 self.directory.be_again(id)
             }
             _ => Ok(()),
         }
-    }
-
-    /// Whether no other controller is configured.
-    fn is_alone(&self) -> bool {
-        self.settings
-            .voters
-            .iter()
-            .all(|voter| voter.id == self.settings.node_id)
     }
 
     /// Waits until the others lead a live quorum without this node.
@@ -188,7 +181,7 @@ impl<'a> Opening<'a> {
                 ticks.tick().await;
             }
         };
-        let time = if self.is_alone() {
+        let time = if self.contacts.is_alone() {
             Duration::ZERO
         } else {
             OTHERS_TIME
@@ -231,26 +224,48 @@ impl<'a> Opening<'a> {
         let (asking, directory) = (&self.settings, Arc::new(Mutex::new(self.directory)));
         let joining = directory.clone();
         let adopt = Box::new(move |cluster_id: &str| joining.lock().join(cluster_id));
-        let addressing = addressing(asking, &directory.lock(), adopt).dialling(self.dial);
+        let addressing = addressing(asking, self.contacts, &directory.lock(), adopt).dialling(self.dial);
         let adopt_founding = Box::new(move |founding: &str| directory.lock().go_back_to(founding));
         Ok(Arc::new(addressing.founded(founding, adopt_founding)))
     }
 
     /// This node, as long as it only asks.
     fn asking(&self) -> Addressing {
-        addressing(self.settings, &self.directory, Box::new(|_| Ok(()))).dialling(self.dial.clone())
+        addressing(
+            self.settings,
+            self.contacts.clone(),
+            &self.directory,
+            Box::new(|_| Ok(())),
+        )
+        .dialling(self.dial.clone())
     }
 }
 
-fn addressing(settings: &ControllerSettings, directory: &Directory, adopt: quorum::Adopt) -> Addressing {
-    let voters = settings.voters.iter().map(|voter| {
-        let address = net::written(&voter.host, voter.port);
-        (quorum::raft_id(voter.id), address)
-    });
+fn contacts(settings: &ControllerSettings) -> Contacts {
+    let (host, port) = settings.advertised.clone();
+    let (voters, servers) = (settings.voters.iter(), settings.bootstrap_servers.iter());
+    Contacts {
+        own: net::written(&host.unwrap_or_else(net::canonical_name), port),
+        listed: voters
+            .map(|voter| (voter.id, net::written(&voter.host, voter.port)))
+            .collect(),
+        servers: servers
+            .map(|server| net::written(&server.host, server.port))
+            .collect(),
+        auto_join: settings.auto_join,
+    }
+}
+
+fn addressing(
+    settings: &ControllerSettings,
+    contacts: Contacts,
+    directory: &Directory,
+    adopt: quorum::Adopt,
+) -> Addressing {
     Addressing::new(
         settings.node_id,
         directory.id().to_string(),
-        voters.collect::<BTreeMap<_, _>>(),
+        contacts,
         directory.cluster_id().map(str::to_owned),
         adopt,
     )

@@ -5,12 +5,14 @@ use clap::{Parser, Subcommand};
 use crate::address::Address;
 use crate::commands::acl::AclCommand;
 use crate::commands::bench::args::BenchArgs;
+use crate::commands::broker::BrokerCommand;
 use crate::commands::certificates::args::CertificatesCommand;
 use crate::commands::config::ConfigCommand;
 use crate::commands::consume::args::ConsumeArgs;
 use crate::commands::controller::ControllerCommand;
 use crate::commands::group::GroupCommand;
 use crate::commands::kubernetes::KubernetesCommand;
+use crate::commands::partition::PartitionCommand;
 use crate::commands::produce::args::ProduceArgs;
 use crate::commands::status::args::StatusArgs;
 use crate::commands::topic::TopicCommand;
@@ -69,7 +71,19 @@ pub enum Command {
         #[command(subcommand)]
         command: CertificatesCommand,
     },
-    /// Bring back a quorum that has lost its majority.
+    /// Empty a broker, so that it can go.
+    Broker {
+        /// Which of them.
+        #[command(subcommand)]
+        command: BrokerCommand,
+    },
+    /// Spread partitions evenly over the brokers.
+    Partition {
+        /// Which of them.
+        #[command(subcommand)]
+        command: PartitionCommand,
+    },
+    /// Add and remove controllers, and bring back a quorum that has lost its majority.
     Controller {
         /// Which of them.
         #[command(subcommand)]

@@ -45,6 +45,8 @@ pub const fn who_else(api: ApiKey) -> &'static str {
         ApiKey::CreateTopics
         | ApiKey::DeleteTopics
         | ApiKey::IncrementalAlterConfigs
+        | ApiKey::AlterPartitionReassignments
+        | ApiKey::ListPartitionReassignments
         | ApiKey::CreateAcls
         | ApiKey::DeleteAcls
         | ApiKey::InitProducerId => {

@@ -7,8 +7,8 @@ use clap::CommandFactory as _;
 
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
-    acl, bench, certificates, config, consume, controller, group, keys, kubernetes, produce, ready, segment,
-    status, topic, up,
+    acl, bench, broker, certificates, config, consume, controller, group, keys, kubernetes, partition,
+    produce, ready, segment, status, topic, up,
 };
 use crate::outcome::Failure;
 use crate::terminal::{self, Answers, Style, tell};
@@ -62,6 +62,8 @@ async fn carry_out(command: &Command, style: Style) -> Result<(), Failure> {
         Command::Acl { command } => acl::run(command, style).await,
         Command::Group { command } => group::run(command, style).await,
         Command::Certificates { command } => certificates::run(command, style),
+        Command::Broker { command } => broker::run(command, style).await,
+        Command::Partition { command } => partition::run(command, style).await,
         Command::Controller { command } => controller::run(command, style).await,
         Command::Kubernetes { command } => kubernetes::run(command).await,
         Command::Log {

@@ -382,18 +382,6 @@ async fn a_wrong_setting_begins_nothing() {
     assert!(!place.cluster().exists(), "nothing was made");
 }
 
-#[tokio::test]
-async fn the_number_of_controllers_stays() {
-    let place = Place::new();
-    let mut up = place.up(&[]);
-    up.serving().await;
-    up.terminate();
-    assert_eq!(up.end().await.0, Some(0));
-    let (code, lines) = place.up_with("3", &[]).end().await;
-    assert_eq!(code, Some(2), "{lines:#?}");
-    position(&lines, "holds a cluster of 1 controller, not 3");
-}
-
 /// With fewer brokers than the cluster was begun with it started silently, and its partitions lacked their replicas.
 #[tokio::test]
 async fn no_broker_that_holds_data_is_left_out() {

@@ -98,6 +98,10 @@ pub enum RefusalKind {
     UnsupportedSaslMechanism = 39,
     ResourceNotFound = 40,
     DuplicateResource = 41,
+    NoReassignmentInProgress = 42,
+    DuplicateVoter = 43,
+    VoterNotFound = 44,
+    ControllerNotRegistered = 45,
 }
 impl RefusalKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -148,6 +152,10 @@ impl RefusalKind {
             Self::UnsupportedSaslMechanism => "UNSUPPORTED_SASL_MECHANISM",
             Self::ResourceNotFound => "RESOURCE_NOT_FOUND",
             Self::DuplicateResource => "DUPLICATE_RESOURCE",
+            Self::NoReassignmentInProgress => "NO_REASSIGNMENT_IN_PROGRESS",
+            Self::DuplicateVoter => "DUPLICATE_VOTER",
+            Self::VoterNotFound => "VOTER_NOT_FOUND",
+            Self::ControllerNotRegistered => "CONTROLLER_NOT_REGISTERED",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -195,6 +203,10 @@ impl RefusalKind {
             "UNSUPPORTED_SASL_MECHANISM" => Some(Self::UnsupportedSaslMechanism),
             "RESOURCE_NOT_FOUND" => Some(Self::ResourceNotFound),
             "DUPLICATE_RESOURCE" => Some(Self::DuplicateResource),
+            "NO_REASSIGNMENT_IN_PROGRESS" => Some(Self::NoReassignmentInProgress),
+            "DUPLICATE_VOTER" => Some(Self::DuplicateVoter),
+            "VOTER_NOT_FOUND" => Some(Self::VoterNotFound),
+            "CONTROLLER_NOT_REGISTERED" => Some(Self::ControllerNotRegistered),
             _ => None,
         }
     }
@@ -217,14 +229,14 @@ pub struct FollowRequest {
     #[prost(message, optional, tag = "5")]
     pub followed: ::core::option::Option<Followed>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FollowEvent {
     #[prost(oneof = "follow_event::Event", tags = "1, 2, 3, 4")]
     pub event: ::core::option::Option<follow_event::Event>,
 }
 /// Nested message and enum types in `FollowEvent`.
 pub mod follow_event {
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Event {
         /// First event of every stream.
         #[prost(message, tag = "1")]
@@ -266,7 +278,7 @@ pub struct SnapshotPiece {
     #[prost(bool, tag = "4")]
     pub last: bool,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Progress {
     /// Everything below this offset is committed and was sent.
     #[prost(int64, tag = "1")]
@@ -275,6 +287,9 @@ pub struct Progress {
     pub term: u64,
     #[prost(message, optional, tag = "3")]
     pub active: ::core::option::Option<ControllerAddress>,
+    /// Who may become active: a broker's configuration need not name them all.
+    #[prost(message, repeated, tag = "4")]
+    pub voters: ::prost::alloc::vec::Vec<ControllerAddress>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StatusRequest {}
@@ -312,6 +327,12 @@ pub struct StatusReply {
     /// When the first of this node's certificates ends, in milliseconds since 1970; absent in plain text.
     #[prost(int64, optional, tag = "12")]
     pub certificate_end_ms: ::core::option::Option<i64>,
+    /// Every other controller that this one counts on or has heard of, also before it has any log.
+    #[prost(message, repeated, tag = "13")]
+    pub others: ::prost::alloc::vec::Vec<ControllerAddress>,
+    /// Who has lost its vote at an operator's word.
+    #[prost(message, repeated, tag = "14")]
+    pub removed: ::prost::alloc::vec::Vec<ControllerAddress>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct VoterStatus {
@@ -1742,6 +1763,79 @@ pub struct ScramResult {
     #[prost(message, optional, tag = "2")]
     pub refused: ::core::option::Option<Refusal>,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReassignRequest {
+    #[prost(message, optional, tag = "1")]
+    pub caller: ::core::option::Option<Caller>,
+    #[prost(message, repeated, tag = "2")]
+    pub partitions: ::prost::alloc::vec::Vec<Reassignment>,
+    #[prost(bool, tag = "3")]
+    pub keep_replication_factor: bool,
+    /// 0 or less is refused with TIMED_OUT (R0.4).
+    #[prost(int32, tag = "4")]
+    pub timeout_ms: i32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Reassignment {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub partition: i32,
+    /// Absent: the one in progress is cancelled.
+    #[prost(message, optional, tag = "3")]
+    pub target: ::core::option::Option<Replicas>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReassignReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+    #[prost(int64, tag = "2")]
+    pub visible_at: i64,
+    /// In the order of the request.
+    #[prost(message, repeated, tag = "3")]
+    pub partitions: ::prost::alloc::vec::Vec<ReassignmentResult>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReassignmentResult {
+    #[prost(message, optional, tag = "1")]
+    pub refused: ::core::option::Option<Refusal>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UnregisterBrokerRequest {
+    #[prost(message, optional, tag = "1")]
+    pub caller: ::core::option::Option<Caller>,
+    #[prost(int32, tag = "2")]
+    pub broker: i32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UnregisterBrokerReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+    #[prost(int64, tag = "2")]
+    pub visible_at: i64,
+}
+/// Whoever sends it has looked at the rights of its client.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChangeVoterRequest {
+    /// For the controller's log.
+    #[prost(string, tag = "1")]
+    pub principal: ::prost::alloc::string::String,
+    #[prost(enumeration = "VoterChange", tag = "2")]
+    pub change: i32,
+    #[prost(int32, tag = "3")]
+    pub controller: i32,
+    /// Base64url; absent for the one that it has.
+    #[prost(string, optional, tag = "4")]
+    pub directory: ::core::option::Option<::prost::alloc::string::String>,
+    /// Only so is a change refused that was made already.
+    #[prost(bool, tag = "5")]
+    pub validate_only: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChangeVoterReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum ElectionKind {
@@ -1764,6 +1858,36 @@ impl ElectionKind {
         match value {
             "PREFERRED" => Some(Self::Preferred),
             "UNCLEAN" => Some(Self::Unclean),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum VoterChange {
+    Add = 0,
+    Remove = 1,
+    /// Forget one that has no vote.
+    Unregister = 2,
+}
+impl VoterChange {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Add => "ADD",
+            Self::Remove => "REMOVE",
+            Self::Unregister => "UNREGISTER",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "ADD" => Some(Self::Add),
+            "REMOVE" => Some(Self::Remove),
+            "UNREGISTER" => Some(Self::Unregister),
             _ => None,
         }
     }
@@ -2127,6 +2251,75 @@ pub mod admin_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        pub async fn reassign(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReassignRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReassignReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/Reassign",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "Reassign"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn unregister_broker(
+            &mut self,
+            request: impl tonic::IntoRequest<super::UnregisterBrokerRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UnregisterBrokerReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/UnregisterBroker",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "UnregisterBroker"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn change_voter(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ChangeVoterRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ChangeVoterReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/ChangeVoter",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "ChangeVoter"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -2211,6 +2404,24 @@ pub mod admin_server {
             request: tonic::Request<super::AlterUserScramCredentialsRequest>,
         ) -> std::result::Result<
             tonic::Response<super::AlterUserScramCredentialsReply>,
+            tonic::Status,
+        >;
+        async fn reassign(
+            &self,
+            request: tonic::Request<super::ReassignRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReassignReply>, tonic::Status>;
+        async fn unregister_broker(
+            &self,
+            request: tonic::Request<super::UnregisterBrokerRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UnregisterBrokerReply>,
+            tonic::Status,
+        >;
+        async fn change_voter(
+            &self,
+            request: tonic::Request<super::ChangeVoterRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ChangeVoterReply>,
             tonic::Status,
         >;
     }
@@ -2787,6 +2998,137 @@ pub mod admin_server {
                     };
                     Box::pin(fut)
                 }
+                "/millrace.v1.Admin/Reassign" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReassignSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::ReassignRequest>
+                    for ReassignSvc<T> {
+                        type Response = super::ReassignReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReassignRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::reassign(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReassignSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Admin/UnregisterBroker" => {
+                    #[allow(non_camel_case_types)]
+                    struct UnregisterBrokerSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::UnregisterBrokerRequest>
+                    for UnregisterBrokerSvc<T> {
+                        type Response = super::UnregisterBrokerReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UnregisterBrokerRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::unregister_broker(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UnregisterBrokerSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Admin/ChangeVoter" => {
+                    #[allow(non_camel_case_types)]
+                    struct ChangeVoterSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::ChangeVoterRequest>
+                    for ChangeVoterSvc<T> {
+                        type Response = super::ChangeVoterReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ChangeVoterRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::change_voter(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ChangeVoterSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 _ => {
                     Box::pin(async move {
                         let mut response = http::Response::new(
@@ -2900,8 +3242,11 @@ pub struct ProbeRequest {
     /// Base64url directory id of the sender; empty when it does not ask what it acknowledged.
     #[prost(string, tag = "3")]
     pub directory: ::prost::alloc::string::String,
+    /// Where the sender says that it is reached; empty from a release with static voters.
+    #[prost(string, tag = "4")]
+    pub address: ::prost::alloc::string::String,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ProbeReply {
     #[prost(string, tag = "1")]
     pub cluster_id: ::prost::alloc::string::String,
@@ -2927,6 +3272,18 @@ pub struct ProbeReply {
     /// It holds some of the log, and the newest membership in that gives it no vote.
     #[prost(bool, tag = "9")]
     pub is_learning: bool,
+    /// As in the request.
+    #[prost(string, tag = "10")]
+    pub address: ::prost::alloc::string::String,
+    /// Who has a vote, as far as its log and its configuration say.
+    #[prost(message, repeated, tag = "11")]
+    pub voters: ::prost::alloc::vec::Vec<ControllerAddress>,
+    /// Its own controller.quorum.voters names it.
+    #[prost(bool, tag = "12")]
+    pub is_listed: bool,
+    /// controller.quorum.auto.join.enable.
+    #[prost(bool, tag = "13")]
+    pub auto_join: bool,
 }
 /// A place in the log: of two, the one with the higher term is newer, then the one with the higher index.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3115,7 +3472,7 @@ pub mod quorum_client {
             self.inner.client_streaming(req, path, codec).await
         }
         /// Is there a live quorum, and is this a first start? Asked before a node decides to initialise or to set a damaged
-        /// store aside.
+        /// store aside. Controllers also find each other by it.
         pub async fn probe(
             &mut self,
             request: impl tonic::IntoRequest<super::ProbeRequest>,
@@ -3197,7 +3554,7 @@ pub mod quorum_server {
             request: tonic::Request<tonic::Streaming<super::SnapshotChunk>>,
         ) -> std::result::Result<tonic::Response<super::Answer>, tonic::Status>;
         /// Is there a live quorum, and is this a first start? Asked before a node decides to initialise or to set a damaged
-        /// store aside.
+        /// store aside. Controllers also find each other by it.
         async fn probe(
             &self,
             request: tonic::Request<super::ProbeRequest>,

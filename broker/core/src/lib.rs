@@ -26,4 +26,5 @@ pub mod replica;
 pub mod session;
 #[cfg(test)]
 mod testing;
+pub mod throttle;
 pub mod time;

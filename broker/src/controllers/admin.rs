@@ -13,10 +13,11 @@ use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::{
     AllocateProducerIdsReply, AllocateProducerIdsRequest, AlterClientQuotasReply, AlterClientQuotasRequest,
     AlterConfigsReply, AlterConfigsRequest, AlterPartitionReply, AlterPartitionRequest,
-    AlterUserScramCredentialsReply, AlterUserScramCredentialsRequest, CreateAclsReply, CreateAclsRequest,
-    CreatePartitionsReply, CreatePartitionsRequest, CreateTopicsReply, CreateTopicsRequest, DeleteAclsReply,
-    DeleteAclsRequest, DeleteTopicsReply, DeleteTopicsRequest, ElectLeadersReply, ElectLeadersRequest,
-    Refusal, RefusalKind,
+    AlterUserScramCredentialsReply, AlterUserScramCredentialsRequest, ChangeVoterReply, ChangeVoterRequest,
+    CreateAclsReply, CreateAclsRequest, CreatePartitionsReply, CreatePartitionsRequest, CreateTopicsReply,
+    CreateTopicsRequest, DeleteAclsReply, DeleteAclsRequest, DeleteTopicsReply, DeleteTopicsRequest,
+    ElectLeadersReply, ElectLeadersRequest, ReassignReply, ReassignRequest, Refusal, RefusalKind,
+    UnregisterBrokerReply, UnregisterBrokerRequest,
 };
 use tonic::transport::Channel;
 use tonic::{Response, Status};
@@ -100,6 +101,9 @@ command!(
     AlterUserScramCredentialsReply,
     alter_user_scram_credentials
 );
+command!(ReassignRequest, ReassignReply, reassign);
+command!(UnregisterBrokerRequest, UnregisterBrokerReply, unregister_broker);
+command!(ChangeVoterRequest, ChangeVoterReply, change_voter);
 command!(AlterPartitionRequest, AlterPartitionReply, alter_partition);
 command!(
     AllocateProducerIdsRequest,

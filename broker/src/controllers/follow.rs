@@ -160,6 +160,9 @@ impl Following {
         if std::mem::take(&mut self.first) {
             self.node.set_strays_aside(after);
         }
+        if !before.configs.ptr_eq(&after.configs) {
+            self.node.throttle_by(after);
+        }
         let configured = configured_min_in_sync(&self.node.config);
         let mut shares: Vec<Vec<lanes::Action>> = vec![Vec::new(); self.lanes.len()];
         for action in lanes::plan(before, after, self.node.id, configured) {
@@ -264,6 +267,7 @@ fn translated(node: &Node, stream: StreamId, event: v1::follow_event::Event) -> 
             Err(error) => Incoming::Undecodable(error),
         },
         Said::Progress(progress) => {
+            node.controllers.learn_voters(&progress.voters);
             if let Some(active) = &progress.active {
                 node.controllers.learn(active);
             }

@@ -57,6 +57,8 @@ struct State {
     channels: HashMap<String, Channel>,
     /// As controllers told of each other.
     addresses: HashMap<ControllerId, String>,
+    /// The voters that are not configured.
+    more: Vec<String>,
     /// Who said last to be active, or was said to be.
     active: Option<String>,
     /// Where to go on when nobody is believed to be active.
@@ -96,9 +98,19 @@ impl Controllers {
     }
 
     fn in_turn(&self, state: &mut State) -> String {
-        let chosen = state.next % self.configured.len();
+        let chosen = state.next % (self.configured.len() + state.more.len());
         state.next = state.next.wrapping_add(1);
-        self.configured[chosen].clone()
+        let mut all = self.configured.iter().chain(&state.more);
+        all.nth(chosen).cloned().unwrap_or_default()
+    }
+
+    /// Notes who may become active. Those that are configured may all be gone one day.
+    pub fn learn_voters(&self, voters: &[v1::ControllerAddress]) {
+        let addresses = voters.iter().map(|voter| &voter.address);
+        self.state.lock().more = addresses
+            .filter(|address| !self.configured.contains(address))
+            .cloned()
+            .collect();
     }
 
     /// The address to open a session at: that of a named controller where it is known, else as [`Self::candidate`].

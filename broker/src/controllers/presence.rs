@@ -15,6 +15,7 @@ impl Controllers {
     pub async fn presence(&self) -> Presence {
         let mut addresses: BTreeSet<String> = self.configured.iter().cloned().collect();
         addresses.extend(self.state.lock().addresses.values().cloned());
+        addresses.extend(self.state.lock().more.iter().cloned());
         let dials = addresses.into_iter().map(|address| {
             Box::pin(async move {
                 let (host, port) = host_and_port(&address).ok_or(())?;

@@ -17,7 +17,7 @@ use tokio::sync::mpsc::{Sender, UnboundedReceiver, UnboundedSender, channel, unb
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_stream::wrappers::ReceiverStream;
-use tracing::{debug, error, info, warn};
+use tracing::{debug, info, warn};
 
 use super::MESSAGE_BYTES_MAX;
 use super::follow::followed_by;
@@ -78,6 +78,7 @@ pub struct Session {
     incoming: UnboundedReceiver<Incoming>,
     stream: Option<Stream>,
     streams_opened: u64,
+    is_orphaned: bool,
 }
 
 impl Session {
@@ -98,6 +99,7 @@ impl Session {
             incoming,
             stream: None,
             streams_opened: 0,
+            is_orphaned: false,
         }
     }
 
@@ -176,7 +178,13 @@ impl Session {
                 warn!("fenced by the controller");
             }
             Effect::Fenced(Fencing::Unfenced) => info!("unfenced by the controller"),
-            Effect::Orphaned => error!("this broker's registration is gone; restart it to register again"),
+            Effect::Orphaned => {
+                if !std::mem::replace(&mut self.is_orphaned, true) {
+                    warn!(
+                        "this broker's registration is gone; stop it if it was drained, else restart it to register again"
+                    );
+                }
+            }
             Effect::Goodbye => {
                 self.say(Says::Goodbye(v1::Goodbye {})).await;
                 self.part().await;

@@ -49,7 +49,9 @@ use self::access::{
 use self::answer::{Answer, Begun, plain};
 use self::asked::Asked;
 use self::call::{Call, Client};
-use self::cluster::{api_versions, describe_cluster, describe_log_dirs, describe_quorum};
+use self::cluster::{
+    api_versions, describe_cluster, describe_log_dirs, describe_quorum, unregister_broker, voters,
+};
 use self::configs::{alter_configs, describe_configs, incremental_alter_configs, list_config_resources};
 use self::groups::{
     delete_groups, describe_groups, find_coordinator, heartbeat, join_group, leave_group, list_groups,
@@ -58,7 +60,8 @@ use self::groups::{
 use self::login::{sasl_authenticate, sasl_handshake};
 use self::records::{delete_records, fetch, list_offsets, offset_for_leader_epoch, produce};
 use self::topics::{
-    create_partitions, create_topics, delete_topics, describe_topic_partitions, elect_leaders, metadata,
+    alter_partition_reassignments, create_partitions, create_topics, delete_topics,
+    describe_topic_partitions, elect_leaders, list_partition_reassignments, metadata,
 };
 use self::transactions::init_producer_id;
 use crate::node::Node;
@@ -105,14 +108,20 @@ const SERVED: &[(ApiKey, Way)] = &[
     (ApiKey::DeleteGroups, |asked| asked.later(delete_groups::answer)),
     (ApiKey::ElectLeaders, |asked| asked.later(elect_leaders::answer)),
     (ApiKey::IncrementalAlterConfigs, |asked| asked.later(incremental_alter_configs::answer)),
+    (ApiKey::AlterPartitionReassignments, |asked| asked.later(alter_partition_reassignments::answer)),
+    (ApiKey::ListPartitionReassignments, |asked| asked.later(list_partition_reassignments::answer)),
     (ApiKey::DescribeClientQuotas, |asked| asked.at_once(describe_client_quotas::answer)),
     (ApiKey::AlterClientQuotas, |asked| asked.later(alter_client_quotas::answer)),
     (ApiKey::DescribeUserScramCredentials, |asked| asked.at_once(describe_user_scram_credentials::answer)),
     (ApiKey::AlterUserScramCredentials, |asked| asked.later(alter_user_scram_credentials::answer)),
     (ApiKey::DescribeQuorum, |asked| asked.later(describe_quorum::answer)),
     (ApiKey::DescribeCluster, |asked| asked.at_once_unless(describe_cluster::names_nobody, describe_cluster::answer)),
+    (ApiKey::UnregisterBroker, |asked| asked.later(unregister_broker::answer)),
     (ApiKey::ListConfigResources, |asked| asked.at_once(list_config_resources::answer)),
     (ApiKey::DescribeTopicPartitions, |asked| asked.at_once_unless(Call::names_nobody, describe_topic_partitions::answer)),
+    (ApiKey::AddRaftVoter, |asked| asked.later(voters::add)),
+    (ApiKey::RemoveRaftVoter, |asked| asked.later(voters::remove)),
+    (ApiKey::UnregisterController, |asked| asked.later(voters::unregister)),
 ];
 
 /// The keys of what is served, in their order.
@@ -144,6 +153,7 @@ pub fn answers_at_length(api: ApiKey) -> bool {
             | ApiKey::DescribeConfigs
             | ApiKey::DescribeLogDirs
             | ApiKey::DescribeTopicPartitions
+            | ApiKey::ListPartitionReassignments
             | ApiKey::DescribeAcls
             | ApiKey::DeleteAcls
             | ApiKey::DescribeClientQuotas

@@ -16,13 +16,16 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use broker_core::lanes::{self, Stray};
 use broker_core::quota::Windows;
+use broker_core::throttle::Throttle;
 use broker_core::time::Moment;
 use host::{Clock, Entropy};
 use metadata::config::{BrokerSettings, NodeConfig};
 use metadata::ids::{BrokerEpoch, BrokerId, MetadataOffset};
 use metadata::image::Image;
+use metadata::moves;
 use metadata::record::Endpoint;
 use net::Nodes;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::{debug, error, warn};
 
@@ -102,6 +105,10 @@ pub struct Node {
     pub room: Arc<Room>,
     /// What they took under their quotas.
     pub quotas: Arc<Quotas>,
+    /// How fast replicas are copied from here.
+    pub leader_throttle: Mutex<Throttle>,
+    /// How fast they are copied to here.
+    pub follower_throttle: Mutex<Throttle>,
     /// Next offset of the published image.
     newest: watch::Sender<MetadataOffset>,
     /// Below this, every lane has done what the image asks for.
@@ -175,6 +182,8 @@ impl Node {
             coordinators: parts.coordinators,
             creations: Creations::default(),
             published: ArcSwap::from_pointee(published),
+            leader_throttle: Mutex::default(),
+            follower_throttle: Mutex::default(),
             stop: Stop::default(),
             newest: watch::Sender::new(MetadataOffset(0)),
             visible: watch::Sender::new(MetadataOffset(0)),
@@ -227,6 +236,18 @@ impl Node {
             rules,
         }));
         self.newest.send_replace(next_offset);
+    }
+
+    /// Takes over the throttles of an image.
+    pub fn throttle_by(&self, image: &Image) {
+        for (throttle, keys) in [
+            (&self.leader_throttle, moves::LEADER),
+            (&self.follower_throttle, moves::FOLLOWER),
+        ] {
+            throttle
+                .lock()
+                .configure(image, self.id, keys, self.config.integer(keys.rate));
+        }
     }
 
     /// Every lane has carried out the images below this offset.

@@ -36,6 +36,9 @@ use crate::seam;
 use crate::storage::event::Event;
 use crate::storage::follower::{FetchedPart, Work};
 
+/// How soon what a throttle holds back is looked at again.
+const THROTTLE_PAUSE: Duration = Duration::from_millis(50);
+
 /// Something that the task waited for.
 enum Happened {
     Fetched {
@@ -151,11 +154,39 @@ impl Leader {
     /// Sends what is due; then how long nothing is.
     fn send_what_is_due(&mut self) -> Option<Duration> {
         loop {
-            match self.fetcher.next(self.node.now()) {
+            match self.next() {
                 Next::Send(plan) => self.send(plan),
                 Next::WaitUntil(moment) => return Some(moment.since(self.node.now())),
                 Next::Wait => return None,
             }
+        }
+    }
+
+    fn next(&mut self) -> Next {
+        let (node, now) = (&self.node, self.node.now());
+        if node.follower_throttle.lock().is_off() {
+            return self.fetcher.next(now);
+        }
+        let (throttle, published) = (node.follower_throttle.lock(), node.published.load());
+        let mut holds_any = false;
+        let next = self.fetcher.next_but(now, |partition, end| {
+            let copy = (partition, node.id);
+            let is_held = throttle.covers(&published.image, copy) && throttle.holds_back(copy, end.0, 0, now);
+            holds_any |= is_held;
+            is_held
+        });
+        match next {
+            Next::WaitUntil(moment) if holds_any => Next::WaitUntil(moment.min(now.after(THROTTLE_PAUSE))),
+            Next::Wait if holds_any => Next::WaitUntil(now.after(THROTTLE_PAUSE)),
+            next => next,
+        }
+    }
+
+    /// Charges what came of a log that is committed so far, if it is throttled.
+    fn charge(&self, partition: PartitionId, bytes: usize, watermark: HighWatermark) {
+        let (mut throttle, copy) = (self.node.follower_throttle.lock(), (partition, self.node.id));
+        if throttle.covers(&self.node.published.load().image, copy) {
+            throttle.take(copy, bytes as u64, watermark.0, self.node.now());
         }
     }
 
@@ -347,6 +378,7 @@ impl Leader {
                     log_start,
                 } => {
                     let batches = self.records.remove(&partition).unwrap_or_default();
+                    self.charge(partition, batches.len(), watermark);
                     let work = Work::Append {
                         from: at.0,
                         batches,

@@ -1,12 +1,13 @@
 //! From a command to a decision, by the subject that it belongs to. This file alone knows them all.
 
 use crate::access::{alter_client_quotas, alter_user_scram_credentials, create_acls, delete_acls};
-use crate::brokers::{fencing, heartbeat, producer_ids, registration};
+use crate::brokers::{fencing, heartbeat, producer_ids, registration, unregistration};
 use crate::command::Command;
 use crate::configs::alter_configs;
 use crate::decision::{Decision, View};
 use crate::leaders::{alter_partition, elect_leaders, preferred};
 use crate::liveness::Liveness;
+use crate::reassignment;
 use crate::refusal::Refusal;
 use crate::topics::{create_partitions, create_topics, delete_topics};
 
@@ -33,5 +34,7 @@ pub fn decide(view: &View<'_>, liveness: &Liveness, command: &Command) -> Result
         Command::DeleteAcls(command) => delete_acls::delete(view, command),
         Command::AlterClientQuotas(command) => alter_client_quotas::alter(view, command),
         Command::AlterUserScramCredentials(command) => alter_user_scram_credentials::alter(view, command),
+        Command::Reassign(command) => reassignment::alter(view, command),
+        Command::UnregisterBroker(broker) => unregistration::unregister(view, *broker),
     }
 }

@@ -5,6 +5,7 @@
 //!  driver       the machine around the decisions                     feed   what is committed, for whoever follows it
 //!  decide       from a command to a decision
 //!  liveness   leaders   topics   brokers   configs   access          a folder for each subject, its transcripts inside
+//!  reassignment   voters
 //!  command   refusal   decision   mutations   settings   rules   …   the words that every subject uses
 //! ```
 //!
@@ -31,7 +32,9 @@ pub mod brokers;
 pub mod configs;
 pub mod leaders;
 pub mod liveness;
+pub mod reassignment;
 pub mod topics;
+pub mod voters;
 
 pub mod decide;
 pub mod driver;

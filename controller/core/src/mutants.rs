@@ -19,4 +19,8 @@ metadata::planted_faults! {
     LostDirectoryKeepsItsReplicas = "lost_directory_keeps_its_replicas",
     /// Any live replica may be elected as if it were in sync (breaks R3.13).
     ElectedOutsideInSync = "elected_outside_in_sync",
+    /// A reassignment ends as if its new replicas were in sync (breaks R3.62).
+    ReassignedBeforeInSync = "reassigned_before_in_sync",
+    /// A controller gets its vote whether it has caught up and answers or not (breaks R5.12).
+    SilentNewcomerCounted = "silent_newcomer_counted",
 }

@@ -5,7 +5,7 @@
 
 use metadata::access::Operation;
 use metadata::ids::{
-    BrokerEpoch, BrokerId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId,
+    BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId,
 };
 
 /// Why not.
@@ -246,6 +246,27 @@ pub enum Refusal {
     /// R4.40.
     #[error("{0}")]
     DuplicateResource(String),
+    /// R3.64.
+    #[error("{0} is not being reassigned")]
+    NoReassignmentInProgress(PartitionId),
+    /// R5.12.
+    #[error("controller {0} has a vote already")]
+    DuplicateVoter(ControllerId),
+    /// R5.13.
+    #[error("{0}")]
+    VoterNotFound(String),
+    /// A change of the voters that may be possible later (R5.12).
+    #[error("{0}")]
+    VotersNotYet(String),
+    /// R5.12.
+    #[error(
+        "the voters are those of controller.quorum.voters, and no controller {0} has called; start it with \
+         controller.quorum.bootstrap.servers"
+    )]
+    StaticVoters(ControllerId),
+    /// R1.42.
+    #[error("controller {0} is not registered")]
+    ControllerNotRegistered(ControllerId),
     /// Nothing can be decided for now.
     #[error("{0}")]
     Unavailable(String),

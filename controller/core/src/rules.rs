@@ -26,7 +26,7 @@ pub enum Unclean {
 /// What holds for the elections of one topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ElectionRules {
-    /// How many in-sync replicas a write needs, capped by the replica count (R3.20).
+    /// How many in-sync replicas a write needs, where its partition has as many (R3.20).
     pub min_in_sync: usize,
     /// Whether an election may be unclean.
     pub unclean: Unclean,
@@ -64,11 +64,9 @@ impl<'a> TopicRules<'a> {
             Some(own) if own.keys().any(|key| decides(key)) => effective(self.image, self.settings, own),
             _ => self.without_own.clone(),
         };
-        let first = topic.partitions.values().next();
-        let replicas = first.map_or(0, |partition| partition.replicas.len());
         let min_in_sync = usize::try_from(topic_settings.min_in_sync_replicas).unwrap_or(usize::MAX);
         let rules = ElectionRules {
-            min_in_sync: min_in_sync.min(replicas),
+            min_in_sync,
             unclean: match topic_settings.unclean_election {
                 true => Unclean::Allowed,
                 false => Unclean::Forbidden,

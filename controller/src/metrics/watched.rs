@@ -83,7 +83,13 @@ impl Watch {
         }
         let lacks = desk.quorum.lack();
         if lacks == Some(Lack::Vote) {
-            return Some("learner: it has no vote yet".into());
+            let me = desk.quorum.addressing().controller_id();
+            return Some(
+                match desk.quorum.seats().get(&me).is_none_or(|seat| seat.counts()) {
+                    true => "learner: it has no vote yet".into(),
+                    false => format!("observer: it has no vote; `millrace controller add {me}` gives it one"),
+                },
+            );
         }
         if let Some(lack) = lack(desk.inbox.space()) {
             return Some(format!("{role}: the disk of the metadata log is {lack}"));

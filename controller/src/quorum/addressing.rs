@@ -11,11 +11,13 @@ use std::sync::Arc;
 use metadata::ids::ControllerId;
 use millrace_proto::v1;
 use net::{Nodes, Patience};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 use tonic::Status;
 use tonic::transport::Channel;
 
+use super::types::{raft_id, wire_id};
+use super::whereabouts::{Contacts, Whereabouts};
 use crate::claims::Claims;
 
 /// Reasons for not being let in that are told. What others say has no end.
@@ -32,11 +34,12 @@ pub fn dialling(nodes: Option<Nodes>) -> Dial {
     Arc::new(move |address, patience| net::channel(address, patience, nodes.as_ref()))
 }
 
-/// The node's own address, and those of its static peers.
+/// The node's own address, and those of its peers.
 pub struct Addressing {
     me: ControllerId,
     directory: String,
-    voters: BTreeMap<u64, String>,
+    contacts: Contacts,
+    whereabouts: Mutex<Whereabouts>,
     cluster_id: watch::Sender<Option<String>>,
     /// What was drawn when the cluster was founded; empty if nothing was.
     founding: watch::Sender<Option<String>>,
@@ -46,27 +49,26 @@ pub struct Addressing {
     dial: Dial,
     /// Ids that somebody else claimed.
     impostors: Mutex<BTreeSet<i32>>,
-    /// Peers with a directory that a message was meant for, and where another one lives now.
-    replaced: Mutex<BTreeSet<(u64, String)>>,
     /// Peers that did not let this node in, and why: each is told once.
-    closed: Mutex<BTreeSet<(u64, String)>>,
+    closed: Mutex<BTreeSet<(String, String)>>,
     /// What each directory of a peer acknowledged to this process. A directory that has less later was put back.
     acknowledged: Mutex<BTreeMap<(u64, String), v1::Acknowledged>>,
 }
 
 impl Addressing {
-    /// `voters` are the configured controllers with their addresses, this one included.
+    /// A controller that knows of the others what it was configured with.
     pub fn new(
         me: ControllerId,
         directory: String,
-        voters: BTreeMap<u64, String>,
+        contacts: Contacts,
         cluster_id: Option<String>,
         adopt: Adopt,
     ) -> Addressing {
         Addressing {
             me,
             directory,
-            voters,
+            whereabouts: Mutex::new(Whereabouts::new(me, &contacts)),
+            contacts,
             cluster_id: watch::Sender::new(cluster_id),
             founding: watch::Sender::new(None),
             taking: Mutex::new(()),
@@ -74,7 +76,6 @@ impl Addressing {
             adopt_founding: Box::new(|_| Ok(())),
             dial: dialling(None),
             impostors: Mutex::default(),
-            replaced: Mutex::new(BTreeSet::new()),
             closed: Mutex::default(),
             acknowledged: Mutex::default(),
         }
@@ -116,15 +117,43 @@ impl Addressing {
         &self.directory
     }
 
-    /// The configured controllers.
-    pub fn voters(&self) -> &BTreeMap<u64, String> {
-        &self.voters
+    /// What is configured.
+    pub(super) fn contacts(&self) -> &Contacts {
+        &self.contacts
     }
 
-    /// The configured controllers but this one.
-    pub fn others(&self) -> impl Iterator<Item = (u64, &str)> {
-        let others = self.voters.iter().filter(|(id, _)| **id != self.me());
-        others.map(|(id, address)| (*id, address.as_str()))
+    /// What is known of the others.
+    pub(super) fn whereabouts(&self) -> MutexGuard<'_, Whereabouts> {
+        self.whereabouts.lock()
+    }
+
+    /// Who has a vote, as far as is known, and where.
+    pub fn voters(&self) -> Vec<v1::ControllerAddress> {
+        self.named(Whereabouts::voters)
+    }
+
+    /// Every other controller that may run, and where.
+    pub fn others(&self) -> Vec<v1::ControllerAddress> {
+        self.named(Whereabouts::others)
+    }
+
+    fn named(&self, which: fn(&Whereabouts) -> BTreeSet<ControllerId>) -> Vec<v1::ControllerAddress> {
+        let known = self.whereabouts();
+        let named = |id: ControllerId| {
+            let address = known.address(id)?.clone();
+            Some(v1::ControllerAddress { id: id.0, address })
+        };
+        which(&known).into_iter().filter_map(named).collect()
+    }
+
+    /// Whether a node that names this cluster, or none, can belong with this one.
+    pub(super) fn may_belong(&self, cluster_id: &str) -> bool {
+        cluster_id.is_empty()
+            || self
+                .cluster_id
+                .borrow()
+                .as_ref()
+                .is_none_or(|own| own == cluster_id)
     }
 
     /// The cluster's id, once known.
@@ -223,16 +252,16 @@ impl Addressing {
         known.get(&(target, directory.to_owned())).copied()
     }
 
-    /// Whether a caller may speak for a controller: for a configured one, and for no other than his certificate names. In plain
+    /// Whether a caller may speak for a controller: for one that is known, and for no other than his certificate names. In plain
     /// text everybody may.
     ///
     /// # Errors
     /// Why not. It is told here once, for whoever sends it may have no way to.
     pub fn expect_sender(&self, claims: &Claims, sender: i32) -> Result<(), String> {
-        let is_configured = || self.voters.keys().any(|id| wire_id(*id) == sender);
-        let expected = match claims.is_known() && !is_configured() {
+        let is_stranger = || self.whereabouts().address(ControllerId(sender)).is_none();
+        let expected = match claims.is_known() && is_stranger() {
             true => Err(format!(
-                "it says that it is controller {sender}, and controller.quorum.voters has none of that id"
+                "it says that it is controller {sender}, and neither controller.quorum.voters nor the log has one of that id"
             )),
             false => claims.expect_controller(sender),
         };
@@ -250,7 +279,10 @@ impl Addressing {
         if message.target != self.me.0 {
             return Some(format!("this is controller {}, not {}", self.me, message.target));
         }
-        if message.target_directory != self.directory {
+        let is_meant = message.target_directory == self.directory;
+        #[cfg(feature = "mutants")]
+        let is_meant = is_meant || crate::mutants::old_incarnation_votes();
+        if !is_meant {
             return Some(format!(
                 "{ANOTHER_INCARNATION}: controller {} has directory {} here, not {}",
                 self.me, self.directory, message.target_directory
@@ -266,36 +298,18 @@ impl Addressing {
             .map(|error| error.to_string())
     }
 
-    /// Notes what a peer said when it refused a message for a directory.
-    pub fn note_refusal(&self, target: u64, directory: &str, why: &str) {
-        if why.starts_with(ANOTHER_INCARNATION) && self.replaced.lock().insert((target, directory.to_owned()))
-        {
-            tracing::warn!(
-                controller = target,
-                why,
-                "a controller came back with another data directory"
-            );
-        }
-    }
-
     /// Notes that a call to a peer came to nothing. Most of those who do not answer are away; one that does not let this node in
     /// stays so until somebody mends it.
-    pub fn note_lost(&self, target: u64, status: &Status) {
+    pub fn note_lost(&self, target: &dyn std::fmt::Display, status: &Status) {
         let Some(why) = not_let_in(status) else { return };
         let mut closed = self.closed.lock();
-        if closed.len() < REASONS_MAX && closed.insert((target, why.clone())) {
+        if closed.len() < REASONS_MAX && closed.insert((target.to_string(), why.clone())) {
             tracing::warn!(
-                controller = target,
+                controller = %target,
                 why,
                 "another controller does not let this one in"
             );
         }
-    }
-
-    /// Whether a peer was found on another disk than this one since it was last asked. Refusals that were on their way while it
-    /// was taken back are about the disk before: to go by them would take the vote from a controller that has said it is ready.
-    pub fn take_replaced(&self, id: u64, directory: &str) -> bool {
-        self.replaced.lock().remove(&(id, directory.to_owned()))
     }
 }
 
@@ -330,16 +344,6 @@ async fn known(value: &watch::Sender<Option<String>>) -> String {
 
 const ANOTHER_INCARNATION: &str = "another incarnation";
 
-/// A controller's id as the consensus library names it.
-pub fn raft_id(id: ControllerId) -> u64 {
-    u64::try_from(id.0).expect("node.id is never negative")
-}
-
-/// A node of the consensus library as messages name it.
-pub fn wire_id(id: u64) -> i32 {
-    i32::try_from(id).unwrap_or(i32::MAX)
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
@@ -351,7 +355,7 @@ mod tests {
         Addressing::new(
             ControllerId(id),
             directory.into(),
-            BTreeMap::new(),
+            Contacts::default(),
             cluster_id,
             adopt,
         )
@@ -382,15 +386,6 @@ mod tests {
     }
 
     #[test]
-    fn a_late_refusal_for_the_disk_before_says_nothing_of_the_new_one() {
-        let (leader, back) = (node(1, "one", Some("ours")), node(2, "new", None));
-        let why = back.refuse(&leader.address(2, "old", Vec::new())).unwrap();
-        leader.note_refusal(2, "old", &why);
-        assert!(!leader.take_replaced(2, "new"));
-        assert!(leader.take_replaced(2, "old"));
-    }
-
-    #[test]
     fn the_first_message_makes_a_new_node_a_member_and_the_next_of_another_cluster_is_refused() {
         let me = node(2, "two", None);
         let first = node(1, "one", Some("ours")).address(2, "two", Vec::new());
@@ -405,7 +400,7 @@ mod tests {
     fn an_id_that_cannot_be_kept_makes_no_member() {
         let full = || io::Error::from(io::ErrorKind::StorageFull);
         let adopt = Box::new(move |_: &str| Err(full()));
-        let me = Addressing::new(ControllerId(2), "two".into(), BTreeMap::new(), None, adopt);
+        let me = Addressing::new(ControllerId(2), "two".into(), Contacts::default(), None, adopt);
         let first = node(1, "one", Some("ours")).address(2, "two", Vec::new());
 
         assert!(me.refuse(&first).is_some());

@@ -8,8 +8,7 @@
 
 use std::time::Duration;
 
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
+use metadata::ids::ControllerId;
 use millrace_proto::v1;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
@@ -17,11 +16,8 @@ use openraft::storage::RaftLogStorage;
 
 use super::doubt::{Doubt, Patience, Place, Said};
 use super::member::Quorum;
-use super::probing::probe;
-use super::types::{LogId, Metrics, Peer};
+use super::types::{LogId, Metrics, Peer, raft_id};
 
-/// Pause between two rounds of questions.
-const ASK_INTERVAL: Duration = Duration::from_millis(100);
 /// Controllers that were started together have all answered so long after the first majority did.
 const TIME_TO_ANSWER: Duration = Duration::from_secs(1);
 /// Whoever has more than the others leads by then, if it can.
@@ -30,11 +26,7 @@ const TIME_TO_LEAD: Duration = Duration::from_secs(5);
 impl Quorum {
     /// Lets this member stand for election while it may, and only then: for as long as it is polled.
     pub(super) async fn keep_suffrage(&self) {
-        tokio::join!(
-            self.stand_while_allowed(),
-            self.ask_around(),
-            self.lose_patience()
-        );
+        tokio::join!(self.stand_while_allowed(), self.lose_patience());
     }
 
     async fn stand_while_allowed(&self) {
@@ -94,21 +86,23 @@ impl Quorum {
         Some(v1::LogPosition { term, index })
     }
 
-    async fn ask_around(&self) {
-        let mut ticks = tokio::time::interval(ASK_INTERVAL);
-        let doubt = self.suffrage.doubt();
-        while !doubt.borrow().is_over() {
-            ticks.tick().await;
-            let ask = |(id, address)| async move { (id, probe(&self.addressing, id, address).await) };
-            let mut asked: FuturesUnordered<_> = self.addressing.others().map(ask).collect();
-            while let Some((id, reply)) = asked.next().await {
-                let said = reply.map(|reply| Said {
-                    last: reply.last.map(|last| Place(last.term, last.index)),
-                    leads: reply.leads_live_quorum,
-                });
-                self.suffrage.change(|doubt| doubt.asked(id, said));
+    /// Another controller was asked, and has answered so or not at all.
+    pub(super) async fn weigh(&self, id: ControllerId, reply: Option<&v1::ProbeReply>) {
+        let said = reply.map(|reply| Said {
+            last: reply.last.map(|last| Place(last.term, last.index)),
+            leads: reply.leads_live_quorum,
+        });
+        let (own, theirs) = (self.last().await.map(place), said.and_then(|said| said.last));
+        let named = reply.filter(|reply| self.addressing.may_belong(&reply.cluster_id));
+        let named = named.into_iter().flat_map(|reply| &reply.voters);
+        let others = named.filter_map(|voter| u64::try_from(voter.id).ok());
+        let others: Vec<u64> = others.filter(|id| *id != self.addressing.me()).collect();
+        self.suffrage.change(|doubt| {
+            if own < theirs && !others.is_empty() {
+                doubt.learn(theirs, others);
             }
-        }
+            doubt.asked(raft_id(id), said);
+        });
     }
 
     async fn lose_patience(&self) {

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use super::mem_backend::MemMedium;
-use super::{Addressing, Layout, Opened, Quorum, Timing};
+use super::{Addressing, Contacts, Layout, Opened, Quorum, Timing};
 
 const TIMING: Timing = Timing {
     election_shortest: Duration::from_millis(150),
@@ -38,14 +38,20 @@ struct Member {
 }
 
 impl Site {
-    async fn start(&self, directory: &str, voters: &BTreeMap<u64, String>) -> Member {
+    async fn start(&self, directory: &str, voters: &BTreeMap<ControllerId, String>) -> Member {
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let latency = || Duration::from_millis(1);
         let layout = Layout::below(Path::new("/metadata"));
         let opened = Opened::in_memory(&self.medium, &disk, &layout, latency).unwrap();
         let adopt = Box::new(|_: &str| Ok(()));
         let (me, cluster_id) = (ControllerId(1), Some("ours".to_owned()));
-        let addressing = Addressing::new(me, directory.into(), voters.clone(), cluster_id, adopt);
+        let addressing = Addressing::new(
+            me,
+            directory.into(),
+            Contacts::among(voters.clone(), me),
+            cluster_id,
+            adopt,
+        );
         let (told, mut committed) = mpsc::unbounded_channel();
         let entropy = Arc::new(SeededEntropy::new(7));
         let (quorum, _) = Quorum::start(opened, Arc::new(addressing), TIMING, entropy, told)
@@ -79,8 +85,8 @@ impl Member {
     }
 }
 
-fn alone() -> BTreeMap<u64, String> {
-    BTreeMap::from([(1, "nowhere".to_owned())])
+fn alone() -> BTreeMap<ControllerId, String> {
+    BTreeMap::from([(ControllerId(1), "nowhere".to_owned())])
 }
 
 /// The first entries of a quorum that began with one controller say that it is alone. Whoever learns them on a new disk has
@@ -111,7 +117,7 @@ async fn one_of_three_does_not_lead_on_a_log_in_which_it_was_alone() {
     let silent = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let mut voters = alone();
     for (id, listener) in (2..).zip(&silent) {
-        voters.insert(id, listener.local_addr().unwrap().to_string());
+        voters.insert(ControllerId(id), listener.local_addr().unwrap().to_string());
     }
 
     let one = site.start("disk", &voters).await;

@@ -35,6 +35,10 @@ pub struct Doubt {
     /// The other controllers, and what each said that answered last time.
     others: BTreeMap<u64, Option<Said>>,
     patience: Patience,
+    /// The log names nobody else, and bootstrap servers may know better.
+    is_unasked: bool,
+    /// The end of the log by which the others are known, where that is another's.
+    known_by: Option<Place>,
 }
 
 impl Doubt {
@@ -48,6 +52,30 @@ impl Doubt {
         Doubt {
             others: others.into_iter().map(|id| (id, None)).collect(),
             patience: Patience::ForEverybody,
+            is_unasked: false,
+            known_by: None,
+        }
+    }
+
+    /// Where there are bootstrap servers, a member does not believe that it is alone before it has asked them once.
+    pub fn unasked(self, has_servers: bool) -> Doubt {
+        let is_unasked = has_servers && self.others.is_empty();
+        Doubt { is_unasked, ..self }
+    }
+
+    /// Everybody was asked who can be found.
+    pub fn has_asked(&mut self) {
+        self.is_unasked = false;
+    }
+
+    /// A log that is newer than this member's has these other voters: some may have come since, and some be gone for good.
+    pub fn learn(&mut self, by: Option<Place>, others: impl IntoIterator<Item = u64>) {
+        if !self.is_over() && self.known_by < by {
+            self.known_by = by;
+            self.others = others
+                .into_iter()
+                .map(|id| (id, self.others.remove(&id).flatten()))
+                .collect();
         }
     }
 
@@ -65,12 +93,12 @@ impl Doubt {
 
     /// Nothing is in doubt any more.
     pub fn end(&mut self) {
-        self.others.clear();
+        *self = Doubt::none();
     }
 
     /// Whether nothing is.
     pub fn is_over(&self) -> bool {
-        self.others.is_empty()
+        self.others.is_empty() && !self.is_unasked
     }
 
     /// How many answered.
@@ -80,7 +108,7 @@ impl Doubt {
 
     /// Whether a majority is there, this one included.
     pub fn has_majority(&self) -> bool {
-        1 + self.others.len() < 2 * (1 + self.heard())
+        !self.is_unasked && 1 + self.others.len() < 2 * (1 + self.heard())
     }
 
     /// Whether a log that ends at `last` may lead, as far as is known.
@@ -151,6 +179,25 @@ mod tests {
         let mut doubt = Doubt::about([2]);
         doubt.asked(2, ends(None));
         assert!(doubt.allows(None));
+    }
+
+    #[test]
+    fn those_that_a_newer_log_has_removed_are_not_waited_for() {
+        let mut doubt = Doubt::about([2, 3, 4, 5]);
+        doubt.asked(2, ends(NEW));
+        doubt.lose_patience(Patience::Lost);
+        assert!(!doubt.allows(NEW));
+        doubt.learn(NEW, [2, 3]);
+        assert!(doubt.allows(NEW));
+    }
+
+    #[test]
+    fn a_copy_from_the_time_when_it_was_alone_hears_of_the_others() {
+        let mut doubt = Doubt::none().unasked(true);
+        assert!(!doubt.allows(OLD));
+        doubt.learn(NEW, [2, 3]);
+        doubt.has_asked();
+        assert!(!doubt.allows(OLD));
     }
 
     #[test]

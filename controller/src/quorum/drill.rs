@@ -2,6 +2,7 @@
 //!
 //! Must not be used by a running controller: it speaks for no quorum.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -14,10 +15,20 @@ use openraft::EntryPayload;
 use super::log_backend::LogBackend;
 use super::opened::{Layout, open_log};
 use super::store::{LogStore, Unusable};
-use super::types::{CommittedLeader, Entry, LogId, Proposal, Vote, encode_entry};
+use super::types::{CommittedLeader, Entry, LogId, Proposal, Vote, decode_entry, encode_entry};
 use super::writer::Change;
 
 const TERM: u64 = 1;
+
+/// The directories that a stored entry gives a vote to, if it is a membership.
+#[must_use]
+pub fn voters_in(entry: &Bytes) -> Option<BTreeSet<String>> {
+    let EntryPayload::Membership(membership) = decode_entry(entry).ok()?.payload else {
+        return None;
+    };
+    let directory = |id| Some(membership.get_node(&id)?.directory.clone());
+    membership.voter_ids().map(directory).collect()
+}
 
 /// An open store.
 pub struct Drill {

@@ -23,6 +23,7 @@ use super::opened::Opened;
 use super::snapshots::{Dump, Snapshots};
 use super::store::LogStore;
 use super::suffrage::Suffrage;
+use super::trials::Trials;
 use super::types::{CommittedLeader, Proposal, Runtime, TypeConfig, position};
 
 type Raft = openraft::Raft<TypeConfig, Machine>;
@@ -67,6 +68,9 @@ pub struct Quorum {
     pub(super) caught_up: Mutex<CaughtUp>,
     /// When this member last held everything that its leader had committed.
     pub(super) filled_at: Mutex<Option<Heard>>,
+    /// When a leader last spoke to it.
+    pub(super) led_at: Mutex<Option<Heard>>,
+    pub(super) trials: Mutex<Trials>,
     /// What it has said to the others, and heard in answer.
     pub traffic: Arc<Traffic>,
     pub(super) suffrage: Suffrage,
@@ -87,6 +91,7 @@ impl Quorum {
         entropy: Arc<dyn Entropy>,
         committed: mpsc::UnboundedSender<Committed>,
     ) -> io::Result<(Arc<Quorum>, Option<(u64, Dump)>)> {
+        addressing.whereabouts().seat(opened.seats());
         let suffrage = Suffrage::new(&addressing, &opened);
         let Opened {
             store,
@@ -113,11 +118,19 @@ impl Quorum {
             entropy,
             caught_up: Mutex::default(),
             filled_at: Mutex::default(),
+            led_at: Mutex::default(),
+            trials: Mutex::default(),
             traffic,
             suffrage,
             takes_part: RwLock::new(true),
         };
         Ok((Arc::new(quorum), dump.map(|dump| (position, dump))))
+    }
+
+    /// Finds the other controllers, sees to their votes while it leads, and uses its own only while it may: for as long as it is
+    /// polled.
+    pub async fn keep_membership(&self) {
+        tokio::join!(self.keep_in_touch(), self.keep_suffrage(), self.keep_votes());
     }
 
     /// Proposes one encoded batch on behalf of the leader of `term`. Proposals of one caller are appended in order.

@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tonic::transport::server::TcpIncoming;
 
-use super::{Addressing, Committed, Dump, Layout, Opened, Quorum, Timing, Unusable, server};
+use super::{Addressing, Committed, Contacts, Dump, Layout, Opened, Quorum, Timing, Unusable, server};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -48,12 +48,13 @@ impl Member {
         id: i32,
         directory: &str,
         dir: &Path,
-        voters: BTreeMap<u64, String>,
+        voters: BTreeMap<ControllerId, String>,
         listener: TcpListener,
     ) -> Member {
         let disk: Arc<dyn Disk> = Arc::new(OsDisk);
         let adopt = Box::new(|_: &str| Ok(()));
         let cluster_id = Some("ours".to_owned());
+        let voters = Contacts::among(voters, ControllerId(id));
         let addressing = Addressing::new(ControllerId(id), directory.into(), voters, cluster_id, adopt);
         let opening = async {
             loop {
@@ -143,7 +144,7 @@ async fn listen(mut committed: mpsc::UnboundedReceiver<Committed>, telling: watc
 
 struct Trio {
     dir: tempfile::TempDir,
-    voters: BTreeMap<u64, String>,
+    voters: BTreeMap<ControllerId, String>,
     members: Vec<Option<Member>>,
 }
 
@@ -152,7 +153,7 @@ impl Trio {
         let dir = tempfile::tempdir().unwrap();
         let mut voters = BTreeMap::new();
         let mut listeners = Vec::new();
-        for id in 0..3_u64 {
+        for id in (0..3).map(ControllerId) {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             voters.insert(id, listener.local_addr().unwrap().to_string());
             listeners.push(listener);
@@ -219,7 +220,7 @@ impl Trio {
 
     async fn come_back(&mut self, at: usize, directory: &str) {
         let id = i32::try_from(at).unwrap();
-        let address = self.voters[&u64::try_from(at).unwrap()].clone();
+        let address = self.voters[&ControllerId(id)].clone();
         let listener = TcpListener::bind(address).await.unwrap();
         let dir = self.dir.path().join(id.to_string());
         self.members[at] = Some(Member::start(id, directory, &dir, self.voters.clone(), listener).await);

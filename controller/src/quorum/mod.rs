@@ -5,7 +5,8 @@
 //! are what they need when a disk fails them; `store` is the log, `machine` what is committed,
 //! `snapshots` its short form; `network`, `append_stream` and `service` are the ends of the wire between controllers;
 //! `addressing` says who may speak, `suffrage`, `doubt` and `campaign` whether this member may vote; `probing` asks others
-//! outside of the log; `founding` starts a cluster and repairs its membership, `recovery` does when the majority is lost;
+//! outside of the log; `whereabouts` knows where they are, `in_touch` keeps that fresh; `founding` starts a cluster; `seating` is
+//! its membership, which `voters` changes, after `trials` of newcomers, and `recovery` when the majority is lost;
 //! `standing` tells how things are, `readiness` whether others can count on this member.
 //!
 //! Must not leave: Raft indexes, and any type of the libraries. Must not enter: what a batch means.
@@ -18,6 +19,7 @@ mod doubt;
 pub mod drill;
 pub mod floor;
 mod founding;
+mod in_touch;
 pub mod log_backend;
 mod machine;
 pub mod mem_backend;
@@ -28,6 +30,7 @@ mod probing;
 mod readiness;
 mod recovery;
 pub mod reserve;
+mod seating;
 mod service;
 pub mod sled_backend;
 mod sled_folder;
@@ -35,9 +38,12 @@ mod snapshots;
 mod standing;
 mod store;
 mod suffrage;
+mod trials;
 mod trouble;
 mod types;
 mod upkeep;
+mod voters;
+mod whereabouts;
 mod writer;
 mod written_again;
 
@@ -50,7 +56,7 @@ mod store_tests;
 #[cfg(test)]
 mod suite_tests;
 
-pub use addressing::{Addressing, Adopt, Dial, dialling, raft_id, wire_id};
+pub use addressing::{Addressing, Adopt, Dial, dialling};
 pub use machine::{Capture, Committed};
 pub use member::{ENTRIES_KEPT, NotProposed, Outcome, Quorum, Timing};
 pub use opened::{Layout, Opened};
@@ -60,3 +66,5 @@ pub use service::server;
 pub use snapshots::Dump;
 pub use standing::{Member, Progress, Role, Standing};
 pub use store::Unusable;
+pub use types::{raft_id, wire_id};
+pub use whereabouts::Contacts;

@@ -31,6 +31,7 @@ use tonic::transport::Channel;
 
 use super::addressing::Addressing;
 use super::append_stream::AppendStream;
+use super::seating;
 use super::snapshots::{SnapshotFile, Snapshots};
 use super::types::{Peer, TypeConfig, Vote, encode_snapshot_meta, encode_vote, position};
 
@@ -110,16 +111,11 @@ impl Network {
     }
 
     fn connection(&self, target: u64, peer: &Peer, purpose: Purpose) -> Connection {
-        // The configuration knows best where a controller is now; the membership knows which disk is meant.
-        let configured = self.addressing.voters().get(&target);
-        let address = configured.unwrap_or(&peer.address);
         Connection {
             target,
-            directory: peer.directory.clone(),
-            client: client(self.channel(purpose, address)),
-            addressing: self.addressing.clone(),
-            snapshots: self.snapshots.clone(),
-            traffic: self.traffic.clone(),
+            peer: peer.clone(),
+            purpose,
+            network: self.clone(),
             stream: None,
         }
     }
@@ -160,11 +156,9 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 /// One peer, for one purpose.
 pub struct Connection {
     target: u64,
-    directory: String,
-    client: QuorumClient<Channel>,
-    addressing: Arc<Addressing>,
-    snapshots: Snapshots,
-    traffic: Arc<Traffic>,
+    peer: Peer,
+    purpose: Purpose,
+    network: Network,
     /// None until something is to be appended, and after a failure.
     stream: Option<AppendStream>,
 }
@@ -172,17 +166,27 @@ pub struct Connection {
 type Failure = RPCError<TypeConfig>;
 
 impl Connection {
+    /// To where the peer is now; the membership knows which disk is meant.
+    fn client(&self) -> Result<QuorumClient<Channel>, Failure> {
+        let id = seating::occupant(self.target).ok_or_else(|| unreachable("its seat is vacant"))?;
+        let known = self.network.addressing.whereabouts().address(id).cloned();
+        let address = known.as_deref().unwrap_or(seating::unmarked(&self.peer).0);
+        Ok(client(self.network.channel(self.purpose, address)))
+    }
+
     fn addressed<T: Serialize>(&self, tag: Option<u8>, message: &T) -> Result<Addressed, Failure> {
         let mut payload: Vec<u8> = tag.into_iter().collect();
         payload.extend(postcard::to_allocvec(message).map_err(|error| broken(&error))?);
-        self.traffic.requests.note(&payload);
-        Ok(self.addressing.address(self.target, &self.directory, payload))
+        self.network.traffic.requests.note(&payload);
+        Ok(self
+            .network
+            .addressing
+            .address(self.target, &self.peer.directory, payload))
     }
 
     fn payload<T: DeserializeOwned>(&self, answer: Answer) -> Result<T, Failure> {
-        self.traffic.responses.note(&answer.payload);
+        self.network.traffic.responses.note(&answer.payload);
         if let Some(why) = answer.misdirected {
-            self.addressing.note_refusal(self.target, &self.directory, &why);
             return Err(unreachable(&why));
         }
         postcard::from_bytes(&answer.payload).map_err(|error| broken(&error))
@@ -190,15 +194,17 @@ impl Connection {
 
     /// A call came to nothing.
     fn lost(&self, status: &Status) -> Failure {
-        self.addressing.note_lost(self.target, status);
+        self.network.addressing.note_lost(&self.target, status);
         unreachable(&status.to_string())
     }
 
-    async fn append(&mut self, message: Addressed) -> Result<Answer, Failure> {
-        let client = &self.client;
-        let stream = self
-            .stream
-            .get_or_insert_with(|| AppendStream::open(client.clone()));
+    async fn append(&mut self, rpc: &AppendEntriesRequest<TypeConfig>) -> Result<Answer, Failure> {
+        let stream = match self.stream.take() {
+            Some(open) => open,
+            None => AppendStream::open(self.client()?),
+        };
+        let message = self.addressed(None, rpc)?;
+        let stream = self.stream.insert(stream);
         // The library's own limit, one heartbeat, would cut off a large message to a loaded machine for ever.
         let asked = tokio::time::timeout(ANSWER_TIMEOUT, stream.ask(message)).await;
         let asked = asked.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer in time")));
@@ -215,15 +221,18 @@ impl Connection {
     ) -> Result<SnapshotResponse<TypeConfig>, Failure> {
         let mut description = encode_vote(&vote).to_vec();
         description.extend_from_slice(&encode_snapshot_meta(&snapshot.meta));
-        let description = self.addressing.address(self.target, &self.directory, description);
+        let description = self
+            .network
+            .addressing
+            .address(self.target, &self.peer.directory, description);
         let (pieces, outbound) = mpsc::channel(4);
-        let mut client = self.client.clone();
+        let mut client = self.client()?;
         let first = SnapshotChunk {
             description: Some(description),
             bytes: bytes::Bytes::new(),
         };
-        let sending = send_pieces(self.snapshots.clone(), snapshot.snapshot, first, pieces);
-        let traffic = self.traffic.clone();
+        let sending = send_pieces(self.network.snapshots.clone(), snapshot.snapshot, first, pieces);
+        let traffic = self.network.traffic.clone();
         let outbound =
             ReceiverStream::new(outbound).inspect(move |piece| traffic.requests.note(&piece.bytes));
         let answering = client.install(outbound);
@@ -275,9 +284,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         rpc: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, Failure> {
-        let message = self.addressed(None, &rpc)?;
-        let answer = self.append(message).await?;
-        let answered = self.payload(answer)?;
+        let answer = self.append(&rpc).await?;
+        // Somebody else may have its old address by now.
+        let answered = self.payload(answer).inspect_err(|_| self.stream = None)?;
         self.note_acknowledged(&rpc, &answered);
         Ok(answered)
     }
@@ -320,7 +329,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, Failure> {
         let message = self.addressed(None, &req)?;
-        let mut client = self.client.clone();
+        let mut client = self.client()?;
         let answer = tokio::time::timeout(option.soft_ttl(), client.transfer(message)).await;
         let answer = answer.map_err(|_| unreachable("no answer in time"))?;
         let answer = answer.map_err(|status| self.lost(&status))?;
@@ -348,8 +357,9 @@ impl Connection {
                 log_end,
                 committed_end: log_end.min(position(rpc.leader_commit)),
             };
-            self.addressing
-                .note_acknowledged(self.target, &self.directory, acknowledged);
+            self.network
+                .addressing
+                .note_acknowledged(self.target, &self.peer.directory, acknowledged);
         }
     }
 
@@ -360,7 +370,7 @@ impl Connection {
         option: &RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, Failure> {
         let message = self.addressed(Some(kind), rpc)?;
-        let mut client = self.client.clone();
+        let mut client = self.client()?;
         let answer = tokio::time::timeout(option.soft_ttl(), client.vote(message)).await;
         let answer = answer.map_err(|_| unreachable("no answer in time"))?;
         let answer = answer.map_err(|status| self.lost(&status))?;

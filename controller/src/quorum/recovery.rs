@@ -6,22 +6,25 @@
 
 use std::collections::BTreeMap;
 
+use controller_core::voters::seats::{Claim, Part, Seat, Seats};
+use futures::StreamExt;
+use metadata::ids::ControllerId;
 use millrace_proto::v1;
 use openraft::async_runtime::WatchReceiver;
 use openraft::entry::RaftEntry;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use openraft::{EntryPayload, Membership};
 
-use super::addressing::wire_id;
 use super::member::Quorum;
-use super::probing::probe;
-use super::types::{CommittedLeader, Entry, LogId, Peer, Vote, position};
+use super::probing::look_for_all;
+use super::seating::{membership_of, seats_in};
+use super::types::{CommittedLeader, Entry, LogId, Peer, Vote, position, raft_id, wire_id};
 
 /// The lost majority may have gone on for some terms without this member. None of them is used again, so that brokers can tell
 /// the two histories apart.
 const TERMS_SKIPPED: u64 = 1_000;
 
-/// What every configured controller says of itself.
+/// What every controller says of itself that has a vote or is to get one.
 type Answers = BTreeMap<u64, v1::ProbeReply>;
 
 impl Quorum {
@@ -33,11 +36,19 @@ impl Quorum {
         if self.store.is_pristine() {
             return Err("it holds nothing".into());
         }
+        let own = self
+            .addressing
+            .whereabouts()
+            .seat_of(self.addressing.controller_id())
+            .cloned();
+        if own.is_some_and(|seat| seat.claim == Claim::Removed && !seat.counts()) {
+            return Err("it was removed".into());
+        }
         let answers = self.ask_everybody().await?;
         let known = self.raft.metrics().borrow_watched().membership_config.clone();
         let lost = lost_voters(self.addressing.me(), known.membership(), &answers)?;
         if execute {
-            self.seat(&answers, lost[0]).await?;
+            self.seat(seats_in(known.membership()), &answers, lost[0]).await?;
             tracing::warn!(
                 ?lost,
                 "the quorum was recovered from this log; what only the lost controllers held is given up"
@@ -52,20 +63,28 @@ impl Quorum {
     async fn ask_everybody(&self) -> Result<Answers, String> {
         let own = self.answer_probe(&v1::ProbeRequest::default()).await;
         let mut answers = Answers::new();
-        for (id, address) in self.addressing.others() {
-            let answer = probe(&self.addressing, id, address)
-                .await
-                .filter(|answer| answer.id == wire_id(id));
-            let answer = answer.ok_or_else(|| {
+        let mut others = self.addressing.whereabouts().seated_as(Seat::counts);
+        others.remove(&self.addressing.controller_id());
+        for (id, found) in look_for_all(&self.addressing, others)
+            .collect::<BTreeMap<_, _>>()
+            .await
+        {
+            let found = found.ok_or_else(|| {
+                let address = self.address_of(id).unwrap_or_default();
                 format!("controller {id} does not answer at {address}; start it, on an empty directory if its own is lost")
             })?;
+            let address = found.address;
+            let answer = v1::ProbeReply {
+                address,
+                ..found.reply
+            };
             if !answer.cluster_id.is_empty() && answer.cluster_id != own.cluster_id {
                 return Err(format!(
                     "controller {id} belongs to cluster {}",
                     answer.cluster_id
                 ));
             }
-            answers.insert(id, answer);
+            answers.insert(raft_id(id), answer);
         }
         answers.insert(self.addressing.me(), own);
         Ok(answers)
@@ -73,14 +92,17 @@ impl Quorum {
 
     /// Appends the new membership as if `lost` had led once more and sent it. All the rest is an ordinary election, which this
     /// log wins: no other has an entry of so late a term.
-    async fn seat(&self, answers: &Answers, lost: u64) -> Result<(), String> {
-        let peer = |(id, address): (&u64, &String)| {
-            let (address, directory) = (address.clone(), answers[id].directory.clone());
-            (*id, Peer { address, directory })
-        };
-        let nodes: BTreeMap<u64, Peer> = self.addressing.voters().iter().map(peer).collect();
-        let voters = vec![nodes.keys().copied().collect()];
-        let membership = Membership::new(voters, nodes).map_err(|error| error.to_string())?;
+    async fn seat(&self, mut seats: Seats, answers: &Answers, lost: u64) -> Result<(), String> {
+        for answer in answers.values() {
+            let seat = Seat {
+                address: answer.address.clone(),
+                directory: answer.directory.clone(),
+                part: Part::Voter,
+                claim: Claim::Vote,
+            };
+            seats.insert(ControllerId(answer.id), seat);
+        }
+        let membership = membership_of(&seats)?;
         let (term, last) = (self.standing().term.0 + TERMS_SKIPPED, self.last().await);
         let id = LogId::new(CommittedLeader::new(term), position(last));
         let request = AppendEntriesRequest {
@@ -103,11 +125,6 @@ fn lost_voters(me: u64, known: &Membership<u64, Peer>, answers: &Answers) -> Res
         let both = known.get_node(id).zip(answers.get(id));
         both.is_some_and(|(peer, answer)| peer.directory == answer.directory)
     };
-    if let Some(id) = known.voter_ids().find(|id| !answers.contains_key(id)) {
-        return Err(format!(
-            "controller {id} has a vote, and is missing in controller.quorum.voters"
-        ));
-    }
     let lost: Vec<u64> = known
         .voter_ids()
         .filter(|id| *id != me && !is_there(id))

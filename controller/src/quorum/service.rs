@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt};
 use host::OpenHow;
+use metadata::ids::ControllerId;
 use millrace_proto::v1;
 use millrace_proto::v1::quorum_server::{Quorum as QuorumRpc, QuorumServer};
 use openraft::Snapshot;
@@ -119,6 +120,9 @@ async fn append(
             .or(request.prev_log_id),
     );
     let answered = quorum.raft.append_entries(request).await?;
+    if !matches!(answered, AppendEntriesResponse::HigherVote(_)) {
+        quorum.note_led();
+    }
     if matches!(answered, AppendEntriesResponse::Success) && committed_end <= sent_end {
         quorum.note_filled();
     }
@@ -219,7 +223,13 @@ impl QuorumRpc for Peers {
 
     async fn probe(&self, request: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeReply>, Status> {
         let (claims, asked) = (Claims::of(&request), request.into_inner());
-        let refused = self.quorum.addressing.expect_sender(&claims, asked.sender);
+        let addressing = &self.quorum.addressing;
+        if claims.expect_controller(asked.sender).is_ok() && addressing.may_belong(&asked.cluster_id) {
+            addressing
+                .whereabouts()
+                .hear(ControllerId(asked.sender), &asked.address);
+        }
+        let refused = addressing.expect_sender(&claims, asked.sender);
         refused.map_err(Status::permission_denied)?;
         Ok(Response::new(self.quorum.answer_probe(&asked).await))
     }

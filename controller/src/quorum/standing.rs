@@ -5,14 +5,15 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use controller_core::voters::seats::{Claim, Part, Seats};
 use metadata::ids::{ControllerId, Term};
 use openraft::ServerState;
 use openraft::async_runtime::{Instant, WatchReceiver};
 
-use super::addressing::wire_id;
 use super::caught_up::answered_at;
 use super::member::Quorum;
-use super::types::{Metrics, TypeConfig, position};
+use super::seating::seats_in;
+use super::types::{Metrics, TypeConfig, position, raft_id, wire_id};
 
 /// What a member does at present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +72,8 @@ pub struct Member {
     pub id: ControllerId,
     /// Whether it has a vote, or is still learning.
     pub votes: bool,
+    /// Whether it has lost its vote at an operator's word.
+    pub is_removed: bool,
     /// host:port.
     pub address: String,
     /// Base64url id of its data directory.
@@ -121,7 +124,8 @@ impl Quorum {
             term: Term(seen.current_term),
             leader: seen
                 .current_leader
-                .map(|id| (ControllerId(wire_id(id)), self.address_of(&seen, id))),
+                .map(|id| ControllerId(wire_id(id)))
+                .map(|id| (id, self.address_of(id).unwrap_or_default())),
             log_end: seen.last_log_index.map_or(0, |index| index + 1),
             acknowledged_ago: led_by_me.then(|| self.acknowledged_ago(&seen)).flatten(),
         }
@@ -162,24 +166,33 @@ impl Quorum {
 
     fn majority_answers(&self, seen: &Metrics, without: Option<u64>) -> bool {
         let voters: Vec<u64> = seen.membership_config.voter_ids().collect();
-        let answered = |id: &u64| {
-            answered_at(seen, *id).is_some_and(|last| last.elapsed() < self.timing.election_longest)
-        };
         let live = voters
             .iter()
             .filter(|id| Some(**id) != without)
-            .filter(|id| **id == self.addressing.me() || answered(id))
+            .filter(|id| self.answers(seen, **id))
             .count();
         voters.len() < 2 * live
     }
 
-    fn address_of(&self, seen: &Metrics, id: u64) -> String {
-        let configured = self.addressing.voters().get(&id).cloned();
-        let known = || {
-            let membership = seen.membership_config.membership();
-            membership.get_node(&id).map(|peer| peer.address.clone())
-        };
-        configured.or_else(known).unwrap_or_default()
+    /// Whether a member answers this leader's heartbeats.
+    pub(super) fn answers(&self, seen: &Metrics, id: u64) -> bool {
+        id == self.addressing.me()
+            || answered_at(seen, id).is_some_and(|last| last.elapsed() < self.timing.election_longest)
+    }
+
+    pub(super) fn address_of(&self, id: ControllerId) -> Option<String> {
+        self.addressing.whereabouts().address(id).cloned()
+    }
+
+    /// The seats, as they are committed.
+    pub fn seats(&self) -> Seats {
+        seats_in(
+            self.raft
+                .metrics()
+                .borrow_watched()
+                .committed_membership_config
+                .membership(),
+        )
     }
 
     /// Remembers who has caught up. To be called whenever something may have changed.
@@ -193,16 +206,15 @@ impl Quorum {
     pub fn members(&self) -> Vec<Member> {
         let metrics = self.raft.metrics();
         let seen = metrics.borrow_watched();
-        let membership = seen.committed_membership_config.membership();
-        let voters: Vec<u64> = membership.voter_ids().collect();
-        membership
-            .nodes()
-            .map(|(id, peer)| Member {
-                id: ControllerId(wire_id(*id)),
-                votes: voters.contains(id),
-                address: self.address_of(&seen, *id),
-                directory: peer.directory.clone(),
-                progress: self.progress_of(&seen, *id),
+        seats_in(seen.committed_membership_config.membership())
+            .into_iter()
+            .map(|(id, seat)| Member {
+                id,
+                votes: seat.part == Part::Voter,
+                is_removed: seat.part != Part::Voter && seat.claim == Claim::Removed,
+                address: self.address_of(id).unwrap_or(seat.address),
+                directory: seat.directory,
+                progress: self.progress_of(&seen, raft_id(id)),
             })
             .collect()
     }

@@ -6,6 +6,8 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
+use controller_core::voters::seats::{Part, Seats};
+use metadata::ids::ControllerId;
 use millrace_proto::v1;
 use openraft::EntryPayload;
 use parking_lot::Mutex;
@@ -14,7 +16,8 @@ use tokio::sync::watch;
 use super::addressing::Addressing;
 use super::doubt::{Doubt, Place};
 use super::opened::Opened;
-use super::types::position;
+use super::seating::seats_in;
+use super::types::{position, raft_id};
 
 /// What a directory held when its process began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +61,17 @@ impl Opened {
     }
 
     /// The directory of a controller that is the only voter by the newest membership here.
-    pub fn directory_of_only(&self, me: u64) -> Option<String> {
+    pub fn directory_of_only(&self, me: ControllerId) -> Option<String> {
+        let mut voters = self.seats();
+        voters.retain(|_, seat| seat.part == Part::Voter);
+        voters
+            .remove(&me)
+            .filter(|_| voters.is_empty())
+            .map(|seat| seat.directory)
+    }
+
+    /// By the newest membership here.
+    pub fn seats(&self) -> Seats {
         let snapshot = self.newest.as_ref();
         let older = snapshot.map(|(meta, ..)| meta.last_membership.membership().clone());
         let entries = self.store.snapshot_of_entries().into_iter().rev();
@@ -66,10 +79,7 @@ impl Opened {
             EntryPayload::Membership(membership) => Some(membership),
             EntryPayload::Blank | EntryPayload::Normal(_) => None,
         });
-        let membership = newest.or(older)?;
-        let is_alone = membership.voter_ids().eq([me]);
-        let peer = membership.get_node(&me).filter(|_| is_alone)?;
-        Some(peer.directory.clone())
+        newest.or(older).as_ref().map(seats_in).unwrap_or_default()
     }
 
     /// Whether it never voted and holds nothing.
@@ -94,7 +104,11 @@ impl Suffrage {
         // Who has promised nothing has nothing to doubt.
         let doubt = match opened.is_pristine() {
             true => Doubt::none(),
-            false => Doubt::about(addressing.others().map(|(id, _)| id)),
+            false => {
+                let voters = addressing.whereabouts().voters().into_iter().map(raft_id);
+                Doubt::about(voters.filter(|id| *id != addressing.me()))
+                    .unasked(addressing.contacts().other_servers().next().is_some())
+            }
         };
         Suffrage {
             doubt: watch::Sender::new(doubt),

@@ -8,6 +8,7 @@ use std::fmt;
 use std::io;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use metadata::ids::ControllerId;
 use openraft::entry::RaftEntry;
 use openraft::impls::{TokioRuntime, leader_id_std};
 use openraft::{EntryPayload, Membership};
@@ -42,6 +43,16 @@ pub type CommittedLeader = openraft::alias::CommittedLeaderIdOf<TypeConfig>;
 /// A place in the log as others count it: the number of entries up to and with this one, so that 0 is the empty log.
 pub fn position(id: Option<LogId>) -> u64 {
     id.map_or(0, |id| id.index + 1)
+}
+
+/// A controller's id as the consensus library names it.
+pub fn raft_id(id: ControllerId) -> u64 {
+    u64::try_from(id.0).expect("node.id is never negative")
+}
+
+/// A node of the consensus library as messages name it.
+pub fn wire_id(id: u64) -> i32 {
+    i32::try_from(id).unwrap_or(i32::MAX)
 }
 
 /// One encoded metadata batch, opaque to the quorum.
@@ -82,7 +93,7 @@ impl<'de> Deserialize<'de> for Proposal {
 /// Where a controller is reached, and which incarnation of its disk is meant.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peer {
-    /// host:port of its gRPC listener.
+    /// host:port of its gRPC listener, and what `seating` writes behind it.
     pub address: String,
     /// Base64url id of its data directory.
     pub directory: String,

@@ -385,4 +385,25 @@ impl v1::admin_server::Admin for Admin {
     ) -> Result<Response<v1::AlterUserScramCredentialsReply>, Status> {
         Ok(Response::new(self.alter_credentials(request.into_inner()).await))
     }
+
+    async fn reassign(
+        &self,
+        request: Request<v1::ReassignRequest>,
+    ) -> Result<Response<v1::ReassignReply>, Status> {
+        Ok(Response::new(self.move_replicas(request.into_inner()).await))
+    }
+
+    async fn unregister_broker(
+        &self,
+        request: Request<v1::UnregisterBrokerRequest>,
+    ) -> Result<Response<v1::UnregisterBrokerReply>, Status> {
+        Ok(Response::new(self.forget_broker(request.into_inner()).await))
+    }
+
+    async fn change_voter(
+        &self,
+        request: Request<v1::ChangeVoterRequest>,
+    ) -> Result<Response<v1::ChangeVoterReply>, Status> {
+        Ok(Response::new(self.change_seat(request.into_inner()).await))
+    }
 }

@@ -68,6 +68,12 @@ fn status(desk: &Desk) -> v1::StatusReply {
     let end = desk.published.image().next_offset.0;
     let (voters, learners): (Vec<_>, Vec<_>) =
         desk.quorum.members().into_iter().partition(|member| member.votes);
+    let removed = learners.iter().filter(|learner| learner.is_removed);
+    let removed = removed.map(|learner| v1::ControllerAddress {
+        id: learner.id.0,
+        address: learner.address.clone(),
+    });
+    let removed = removed.collect();
     let mut observers = desk.observers.lock().status(desk.clock.now());
     observers.extend(learners.into_iter().filter_map(|learner| learning(desk, learner)));
     v1::StatusReply {
@@ -81,6 +87,8 @@ fn status(desk: &Desk) -> v1::StatusReply {
         applied_end: end,
         voters: voters.into_iter().map(|voter| voting(desk, voter)).collect(),
         observers,
+        others: addressing.others(),
+        removed,
         quarantine: desk.quarantine.lock().clone(),
         certificate_end_ms: (desk.held.iter())
             .flat_map(|tls| tls.certificates())
@@ -201,6 +209,7 @@ impl Follower {
             committed_end: position.next_offset.0,
             term: self.desk.quorum.standing().term.0,
             active: self.desk.active_address(),
+            voters: self.desk.quorum.addressing().voters(),
         }
     }
 

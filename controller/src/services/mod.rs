@@ -10,6 +10,7 @@ mod denials;
 mod desk;
 mod follow;
 mod lineage;
+mod membership;
 mod observers;
 mod refusal;
 mod requests;

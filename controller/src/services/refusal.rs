@@ -47,10 +47,12 @@ fn kind(refusal: &Refusal) -> Kind {
         Refusal::InconsistentClusterId { .. } => Kind::InconsistentClusterId,
         Refusal::DuplicateBrokerRegistration { .. } => Kind::DuplicateBrokerRegistration,
         Refusal::InvalidRegistration { .. } => Kind::InvalidRegistration,
-        Refusal::UnsupportedVersion { .. } | Refusal::LevelTooLow { .. } => Kind::UnsupportedVersion,
+        Refusal::UnsupportedVersion { .. } | Refusal::LevelTooLow { .. } | Refusal::StaticVoters(_) => {
+            Kind::UnsupportedVersion
+        }
         Refusal::StaleBrokerEpoch { .. } => Kind::StaleBrokerEpoch,
         Refusal::BrokerNotRegistered(_) => Kind::BrokerNotRegistered,
-        Refusal::TimedOut { .. } => Kind::TimedOut,
+        Refusal::TimedOut { .. } | Refusal::VotersNotYet(_) => Kind::TimedOut,
         Refusal::UnknownTopic { .. } => Kind::UnknownTopic,
         Refusal::UnknownTopicId(_) => Kind::UnknownTopicId,
         Refusal::UnknownPartition(_) => Kind::UnknownPartition,
@@ -82,6 +84,10 @@ fn kind(refusal: &Refusal) -> Kind {
         Refusal::UnsupportedSaslMechanism(_) => Kind::UnsupportedSaslMechanism,
         Refusal::ResourceNotFound(_) => Kind::ResourceNotFound,
         Refusal::DuplicateResource(_) => Kind::DuplicateResource,
+        Refusal::NoReassignmentInProgress(_) => Kind::NoReassignmentInProgress,
+        Refusal::DuplicateVoter(_) => Kind::DuplicateVoter,
+        Refusal::VoterNotFound(_) => Kind::VoterNotFound,
+        Refusal::ControllerNotRegistered(_) => Kind::ControllerNotRegistered,
         Refusal::Unavailable(_) => Kind::Unavailable,
         Refusal::DecisionFailed(_) => Kind::DecisionFailed,
     }

@@ -16,13 +16,14 @@ use tokio::sync::{mpsc, watch};
 use super::desk::Desk;
 use crate::inbox::Inbox;
 use crate::published::Published;
-use crate::quorum::{Addressing, Layout, Opened, Quorum, Timing};
+use crate::quorum::{Addressing, Contacts, Layout, Opened, Quorum, Timing};
 use crate::space::Space;
 
 /// The desk of a controller that leads itself.
 pub async fn desk(dir: &Path, active: watch::Receiver<Option<Term>>, space: watch::Receiver<Space>) -> Desk {
     let (disk, entropy): (Arc<dyn Disk>, _) = (Arc::new(OsDisk), Arc::new(OsEntropy));
-    let voters = BTreeMap::from([(1, "127.0.0.1:1".to_owned())]);
+    let voters = BTreeMap::from([(ControllerId(1), "127.0.0.1:1".to_owned())]);
+    let voters = Contacts::among(voters, ControllerId(1));
     let addressing = Addressing::new(ControllerId(1), "disk".into(), voters, None, Box::new(|_| Ok(())));
     let timing = Timing {
         election_shortest: Duration::from_millis(150),

@@ -1,8 +1,10 @@
 //! What befalls the quorum: chosen by the seed, one after the other, each with its end.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use controller_core::voters::wishes::Change;
 use host::{Entropy, SeededEntropy};
 use turmoil::Sim;
 
@@ -26,6 +28,9 @@ pub const KINDS: &[&str] = &[
     "snapshot",
     "wipe",
     "slow-disk",
+    "old-disk",
+    "move",
+    "voters",
 ];
 
 /// Undoes a fault.
@@ -36,6 +41,7 @@ enum Undo {
     Release(Vec<(At, At)>),
     Lossless,
     Fast(At),
+    NewDisk(At),
 }
 
 /// The faults of one run.
@@ -46,8 +52,11 @@ pub struct Faults<'a> {
     next: Duration,
     open: Vec<(Duration, Undo)>,
     down: Vec<At>,
-    /// The disk whose vote has not come back yet.
-    wiped: Option<String>,
+    /// Who has lost its disk last.
+    wiped: Option<At>,
+    /// Who gets no vote by itself.
+    left_out: BTreeSet<At>,
+    next_wish: Duration,
 }
 
 impl<'a> Faults<'a> {
@@ -71,6 +80,11 @@ impl<'a> Faults<'a> {
             open: Vec::new(),
             down: Vec::new(),
             wiped: None,
+            left_out: (world.shape.founders..world.shape.controllers)
+                .last()
+                .into_iter()
+                .collect(),
+            next_wish: Duration::ZERO,
         }
     }
 
@@ -83,6 +97,11 @@ impl<'a> Faults<'a> {
         self.open = open;
         for (_, undo) in over {
             self.undo(sim, &undo);
+        }
+        // Beside the other faults, so that they meet.
+        if self.next_wish <= now && self.kinds.contains(&"voters") {
+            self.next_wish = now + self.millis(1, 1_000);
+            self.wish();
         }
         if self.next <= now {
             self.next = now + self.millis(100, 1_500);
@@ -98,6 +117,31 @@ impl<'a> Faults<'a> {
             self.undo(sim, &undo);
         }
         self.world.note(Fact::Fault("none from here on".into()));
+    }
+
+    /// Asks for the votes of those that get none by themselves.
+    pub fn invite(&self) {
+        for (at, leader) in self
+            .left_out
+            .iter()
+            .filter_map(|at| Some((*at, self.world.leader()?)))
+        {
+            self.world.order(leader, Order::Voter(Change::Add, at));
+        }
+    }
+
+    /// An operator takes a vote away, or gives it.
+    fn wish(&mut self) {
+        let free: Vec<At> = (self.world.shape.kept..self.world.sites.len()).collect();
+        if let Some((at, leader)) = self.pick(&free).zip(self.world.leader()) {
+            let change = if self.world.votes(at) {
+                Change::Remove
+            } else {
+                Change::Add
+            };
+            self.left_out.insert(at);
+            self.order(leader, Order::Voter(change, at));
+        }
     }
 
     fn millis(&self, from: u64, to: u64) -> Duration {
@@ -159,7 +203,14 @@ impl<'a> Faults<'a> {
                 let time = self.millis(300, 3_000);
                 self.until(sim, time, Undo::Fast(at));
             }
-            "wipe" => self.wipe(sim),
+            "wipe" | "old-disk" => self.wipe(sim, kind),
+            "voters" => self.wish(),
+            // Founders find each other by their configuration alone.
+            "move" if self.world.leader().is_some() => {
+                self.crash(sim, at, false);
+                self.world.sites[at].lock().port += 1;
+                self.note(format!("{at} gets another address"));
+            }
             "hand-over" => self.order(at, Order::HandOver),
             "roll" => self.order(at, Order::Roll),
             "in-place" => self.order(at, Order::RestartInPlace),
@@ -168,9 +219,7 @@ impl<'a> Faults<'a> {
     }
 
     fn order(&self, at: At, order: Order) {
-        let orders = self.world.sites[at].lock().orders.clone();
-        // A process that is not there follows no order.
-        if orders.is_some_and(|orders| orders.send(order).is_ok()) {
+        if self.world.order(at, order) {
             self.note(format!("{at} is told: {order:?}"));
         }
     }
@@ -225,26 +274,27 @@ impl<'a> Faults<'a> {
         self.until(sim, time, undo);
     }
 
-    /// Takes a disk away for good. The next one only once this one's place has its vote again: a quorum of three
-    /// bears the loss of one disk at a time.
-    fn wipe(&mut self, sim: &mut Sim<'_>) {
-        let voters = self
-            .world
-            .leader()
-            .map(|at| self.world.sites[at].lock().shown.voters.clone());
-        let Some(voters) = voters.filter(|voters| voters.len() == self.world.sites.len()) else {
-            return;
+    /// Takes a voter's disk away, or puts the one that went last back for a while. Only once that one's place has its vote again,
+    /// and where three voters stay: they bear the loss of one disk at a time.
+    fn wipe(&mut self, sim: &mut Sim<'_>, kind: &str) {
+        let world = self.world;
+        let returning = self.wiped.filter(|_| kind == "old-disk");
+        let at = returning.unwrap_or_else(|| self.any() % world.shape.kept.max(1));
+        let knows_its_vote = {
+            let site = world.sites[at].lock();
+            site.shown.voters.contains(&site.directory)
         };
-        let is_back = self.wiped.as_ref().is_none_or(|wiped| voters.contains(wiped));
-        let at = self.any();
-        if !is_back || self.down.contains(&at) {
+        if world.shape.kept < 3 || !(0..world.shape.kept).all(|at| world.votes(at)) || !knows_its_vote {
             return;
         }
         self.crash(sim, at, false);
-        let mut site = self.world.sites[at].lock();
-        site.lose_disk(at);
-        self.wiped = Some(site.directory.clone());
-        drop(site);
+        self.wiped = Some(at);
+        if returning.is_some() {
+            world.sites[at].lock().swap_disks();
+            self.until(sim, self.millis(1_000, 3_000), Undo::NewDisk(at));
+            return self.note(format!("the old disk of {at} turns up"));
+        }
+        world.sites[at].lock().lose_disk(at);
         self.note(format!("the disk of {at} is lost"));
     }
 
@@ -262,6 +312,15 @@ impl<'a> Faults<'a> {
             Undo::Release(links) => {
                 for (one, other) in links {
                     sim.release(name(*one), name(*other));
+                }
+            }
+            Undo::NewDisk(at) => {
+                sim.crash(name(*at));
+                let mut site = self.world.sites[*at].lock();
+                site.swap_disks();
+                site.shown = Default::default();
+                if !self.down.contains(at) {
+                    sim.bounce(name(*at));
                 }
             }
             Undo::Lossless => sim.set_fail_rate(0.0),

@@ -1,6 +1,6 @@
 //! What was seen of a simulated quorum, in order: all that the invariants may look at.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ pub enum Fact {
     Led { at: At, term: u64, log: Log },
     /// A log was looked at.
     Logged { at: At, log: Log },
-    /// A process was told that an entry is committed. `durable_on` counts the disks that would keep it then.
+    /// A process was told that an entry is committed. `durable_on` counts the voters' disks that would keep it then.
     Applied {
         at: At,
         life: u32,
@@ -62,6 +62,12 @@ pub enum Fact {
     Acknowledged { at: At, term: u64, first: i64 },
     /// A client was told that nothing came of its command here.
     Refused { at: At },
+    /// A change of the voters is committed, by their directories; `behind` are new ones that lack the membership before it.
+    VotersChanged {
+        added: BTreeSet<String>,
+        removed: BTreeSet<String>,
+        behind: BTreeSet<String>,
+    },
     /// The quorum was disturbed.
     Fault(String),
     /// Everything was healed long ago, and this is how far each one is.
@@ -118,6 +124,7 @@ impl fmt::Debug for Fact {
                 write!(f, "{at} acknowledges ids from {first} in term {term}")
             }
             Self::Refused { at } => write!(f, "{at} refuses"),
+            Self::VotersChanged { added, removed, .. } => write!(f, "voters: +{added:?} -{removed:?}"),
             Self::Fault(what) => write!(f, "fault: {what}"),
             Self::Healed { ends, voters } => write!(f, "healed: {ends:?}, {voters} voters"),
         }

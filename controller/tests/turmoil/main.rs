@@ -1,5 +1,6 @@
 //! The real quorum in virtual time: openraft, our store, our network code and the driver's shell, over turmoil's
-//! sockets and disks in memory, under kills, power losses, lost disks, cuts, lost messages and slow disks.
+//! sockets and disks in memory, under kills, power losses, lost disks, cuts, lost messages and slow disks, while voters come, go
+//! and move.
 //!
 //! Every run is decided by its seed and is a process of its own; [`chance`] lists each source of chance and how it is closed. In the environment:
 //! `TURMOIL_SEED` begins there, `TURMOIL_SEEDS` runs so many, `TURMOIL_MILLIS` disturbs each for so long, `TURMOIL_ONLY=kill,loss` allows only these faults, and
@@ -10,6 +11,7 @@
 mod chance;
 mod clients;
 mod faults;
+mod growth;
 mod history;
 mod invariants;
 mod net;
@@ -25,7 +27,7 @@ use std::time::Duration;
 use simulation::{Report, run};
 
 /// Seeds that every change must pass.
-const SEEDS: u64 = 3;
+const SEEDS: u64 = 6;
 /// How long a quorum is disturbed, in the simulation.
 const DISTURBED: Duration = Duration::from_secs(12);
 /// Names the seed that a process was started for.
@@ -138,7 +140,7 @@ fn seeds_keep_every_law() {
         setting("TURMOIL_SEEDS").unwrap_or(SEEDS),
     );
     let disturbed = setting(MILLIS).map_or(DISTURBED, Duration::from_millis);
-    let mut sums = [0; 7];
+    let mut sums = [0; 9];
     for seed in from..from + count {
         let said = in_its_own_process(seed, disturbed, setting(STORY).is_some());
         let lines = said
@@ -157,11 +159,14 @@ fn seeds_keep_every_law() {
         refused,
         skipped,
         installs,
+        changes,
+        wipes,
         seconds,
     ] = sums;
     println!(
         "{count} seeds, {seconds} s: {faults} faults, {elections} elections, {acknowledged} batches acknowledged, \
-         {refused} commands refused, {skipped} batches skipped, {installs} snapshots installed; no law broken"
+         {refused} commands refused, {skipped} batches skipped, {installs} snapshots installed, {changes} changes of the \
+         voters, {wipes} disks lost; no law broken"
     );
     assert!(!only().is_empty() || 3 * count <= elections, "too few elections");
     assert!(5 * count <= faults, "too few faults");

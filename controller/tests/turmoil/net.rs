@@ -15,7 +15,7 @@ use tonic::codegen::http::Uri;
 use tonic::transport::server::Connected;
 use turmoil::net::{TcpListener, TcpStream};
 
-/// Where every controller listens.
+/// Where every controller listens at first.
 pub const PORT: u16 = 9093;
 
 /// Channels that dial through the simulated network, by simulated names.
@@ -32,8 +32,8 @@ pub fn dial() -> Dial {
 }
 
 /// Connections as they come in.
-pub async fn incoming() -> io::Result<impl Stream<Item = io::Result<Accepted>>> {
-    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?;
+pub async fn incoming(port: u16) -> io::Result<impl Stream<Item = io::Result<Accepted>>> {
+    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
     Ok(futures::stream::unfold(listener, |listener| async {
         let accepted = listener.accept().await.map(|(stream, _)| Accepted(stream));
         Some((accepted, listener))

@@ -15,6 +15,7 @@ use controller::space::Space;
 use controller_core::driver::Driver;
 use controller_core::driver::event::LogPosition;
 use controller_core::settings::Settings;
+use controller_core::voters::wishes::{Change, Wish};
 use host::{Clock, Entropy, Monotonic, SeededEntropy, WallMs};
 use metadata::config::{ControllerSettings, NodeConfig};
 use metadata::ids::ControllerId;
@@ -156,11 +157,25 @@ impl Process {
                         break;
                     }
                     Order::RestartInPlace => break,
+                    Order::Voter(change, at) => self.wish(change, at),
                 },
             }
         }
         self.leave().await;
         Ok(())
+    }
+
+    fn wish(&mut self, change: Change, at: At) {
+        let quorum = self.quorum.clone();
+        let wish = Wish {
+            change,
+            controller: ControllerId(id(at)),
+            directory: None,
+        };
+        // What comes of it shows in the log.
+        self.tasks.push(tokio::spawn(async move {
+            drop(quorum.change_voter(&wish, false).await)
+        }));
     }
 
     async fn leave(self) {
@@ -183,7 +198,7 @@ fn addressing(world: &Arc<World>, at: At) -> Arc<Addressing> {
     let addressing = Addressing::new(
         ControllerId(id(at)),
         directory,
-        world.voters.clone(),
+        world.contacts(at),
         cluster_id,
         adopt,
     );
@@ -223,9 +238,10 @@ impl Parts {
         mut stopped: watch::Receiver<bool>,
         vitals: mpsc::UnboundedSender<&'static str>,
     ) -> io::Result<JoinHandle<()>> {
+        let port = self.world.sites[self.at].lock().port;
         let serving = tonic::transport::Server::builder()
             .add_service(server(self.quorum.clone()))
-            .serve_with_incoming_shutdown(incoming().await?, async move {
+            .serve_with_incoming_shutdown(incoming(port).await?, async move {
                 // A sender that is gone is a process that was dropped.
                 let _ = stopped.wait_for(|stop| *stop).await;
             });
@@ -297,15 +313,18 @@ async fn tap(
                 position,
                 term,
                 batch,
-            } => world.note(Fact::Applied {
-                at,
-                life,
-                position: *position,
-                term: *term,
-                batch: batch.clone(),
-                durable_on: world.durable_on(*position, *term),
-                majority: world.majority(),
-            }),
+            } => {
+                let (durable_on, majority) = world.applies(*position, *term);
+                world.note(Fact::Applied {
+                    at,
+                    life,
+                    position: *position,
+                    term: *term,
+                    batch: batch.clone(),
+                    durable_on,
+                    majority,
+                });
+            }
             Committed::Replaced { position, .. } => {
                 world.installs.fetch_add(1, Ordering::Relaxed);
                 let position = *position;

@@ -12,7 +12,7 @@ use turmoil::{Builder, Sim};
 use crate::faults::Faults;
 use crate::history::{Fact, History};
 use crate::invariants::{Replayed, broken};
-use crate::site::{World, name};
+use crate::site::{Shape, World, name};
 use crate::{chance, process, streams};
 
 /// How long it may take to work again afterwards: a wiped disk may have to be learned first.
@@ -41,6 +41,10 @@ pub struct Report {
     pub skipped: usize,
     /// Snapshots given to followers.
     pub installs: usize,
+    /// Changes of the voters.
+    pub changes: usize,
+    /// Disks that were lost.
+    pub wipes: usize,
     /// Entries applied, by all.
     pub applied: usize,
     /// Time in the simulation.
@@ -61,6 +65,8 @@ impl Report {
             self.refused,
             self.skipped,
             self.installs,
+            self.changes,
+            self.wipes,
         ];
         let words = counts.iter().map(ToString::to_string);
         words
@@ -105,17 +111,29 @@ pub fn run(seed: u64, disturbed: Duration, only: &[String]) -> Report {
     })
 }
 
+/// In turn: static voters; a quorum that grows and loses disks; one that may shrink to any one controller.
+fn shape(seed: u64, chance: &SeededEntropy) -> Shape {
+    let one_of = |counts: [usize; 4]| counts[usize::try_from(chance.below(4)).expect("few")];
+    match seed % 3 {
+        0 => Shape::fixed(one_of([5, 3, 3, 3])),
+        turn => Shape {
+            founders: one_of([1, 1, 3, 5]),
+            kept: if turn == 1 { 3 } else { 0 },
+            ..Shape::fixed(5)
+        },
+    }
+}
+
 fn simulate(seed: u64, disturbed: Duration, only: &[String]) -> Report {
     let network = SeededEntropy::new(streams::of(seed, streams::NETWORK, 0));
-    let controllers = if network.below(4) == 0 { 5 } else { 3 };
-    let world = World::new(seed, controllers);
+    let world = World::new(seed, shape(seed, &network));
     let (rng_seed, latency_max_ms) = (network.next_u64(), 2 + network.below(20));
     let mut sim = machines(&world, rng_seed, 1..=latency_max_ms);
     let mut faults = Faults::new(&world, only);
     let died = disturb(&mut sim, &world, &mut faults, disturbed);
     let died = died.and_then(|()| {
         faults.heal(&mut sim);
-        heal(&mut sim, &world)
+        heal(&mut sim, &world, &faults)
     });
     if let Err(why) = died {
         world.note(Fact::Died { at: usize::MAX, why });
@@ -169,11 +187,14 @@ fn disturb(sim: &mut Sim<'_>, world: &World, faults: &mut Faults<'_>, end: Durat
 }
 
 /// Waits until everybody is at one offset and votes, and something new was acknowledged.
-fn heal(sim: &mut Sim<'_>, world: &Arc<World>) -> Result<(), String> {
+fn heal(sim: &mut Sim<'_>, world: &Arc<World>, faults: &Faults<'_>) -> Result<(), String> {
     let end = sim.elapsed() + HEALING_MAX;
     let started: Vec<Option<i64>> = ends(world);
     loop {
         step(sim, world)?;
+        if sim.elapsed().subsec_millis() == 0 {
+            faults.invite();
+        }
         let ends = ends(world);
         let voters = voters(world);
         let newest = started.iter().max().copied().flatten();
@@ -216,6 +237,8 @@ fn judge(world: &World, simulated: Duration) -> Report {
         refused: history.count(|fact| matches!(fact, Fact::Refused { .. })),
         applied: history.count(|fact| matches!(fact, Fact::Applied { .. })),
         installs: world.installs.load(Ordering::Relaxed),
+        changes: history.count(|fact| matches!(fact, Fact::VotersChanged { .. })),
+        wipes: world.sites.iter().map(|site| site.lock().lost.len()).sum(),
         skipped,
         simulated,
         story: story(&history),

@@ -1,6 +1,6 @@
 //! What outlives a process: its disks, whose they are, and what was seen of it.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -8,10 +8,13 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use controller::quorum::drill::voters_in;
 use controller::quorum::log_backend::{Loaded, PURGED, VOTE};
 use controller::quorum::mem_backend::MemMedium;
-use controller::quorum::{Layout, Timing};
+use controller::quorum::{Contacts, Layout, Timing};
+use controller_core::voters::wishes::Change;
 use host::{Disk, SimDisk};
+use metadata::ids::ControllerId;
 use parking_lot::Mutex;
 use tokio::sync::mpsc::UnboundedSender;
 
@@ -38,6 +41,34 @@ pub enum Order {
     Roll,
     /// Stop without a word, and start again at once: a leader comes back as itself.
     RestartInPlace,
+    /// Change the vote of a controller, if it leads.
+    Voter(Change, At),
+}
+
+/// Which controllers there are.
+#[derive(Clone, Copy, Debug)]
+pub struct Shape {
+    /// How many.
+    pub controllers: usize,
+    /// The first so many found the cluster. Where that is not all, everybody has bootstrap servers, and the last one does not
+    /// join by itself.
+    pub founders: usize,
+    /// The first so many are never removed.
+    pub kept: usize,
+    /// Whether a controller on a new disk is told of all the others, or as before of the founders alone.
+    pub is_told_anew: bool,
+}
+
+impl Shape {
+    /// So many static voters.
+    pub fn fixed(controllers: usize) -> Shape {
+        Shape {
+            controllers,
+            founders: controllers,
+            kept: controllers,
+            is_told_anew: true,
+        }
+    }
 }
 
 /// The place of one controller.
@@ -51,7 +82,9 @@ pub struct Site {
     /// The cluster that its disk belongs to.
     pub cluster_id: Option<String>,
     /// Disks that were taken away.
-    pub lost: Vec<MemMedium>,
+    pub lost: Vec<Site>,
+    /// Where its next process listens.
+    pub port: u16,
     /// Processes that ran here.
     pub lives: u32,
     /// The way to the one that runs.
@@ -72,12 +105,23 @@ pub struct Shown {
     pub voters: Vec<String>,
 }
 
+/// A membership in the log.
+#[derive(Default)]
+pub struct Seated {
+    position: u64,
+    term: u64,
+    /// The directories that have a vote.
+    pub voters: BTreeSet<String>,
+}
+
 /// All sites, and the history.
 pub struct World {
     /// The seed of the run.
     pub seed: u64,
-    /// Names and addresses.
-    pub voters: BTreeMap<u64, String>,
+    /// Which controllers there are.
+    pub shape: Shape,
+    /// The last membership that anybody has applied.
+    pub seated: Mutex<Seated>,
     /// By controller.
     pub sites: Vec<Mutex<Site>>,
     history: Mutex<History>,
@@ -106,6 +150,7 @@ impl Site {
             directory: format!("disk-{at}-{disks}"),
             cluster_id: None,
             lost: Vec::new(),
+            port: PORT,
             lives: 0,
             orders: None,
             shown: Shown::default(),
@@ -126,11 +171,18 @@ impl Site {
 
     /// An empty disk takes the place of this one.
     pub fn lose_disk(&mut self, at: At) {
-        let mut lost = std::mem::take(&mut self.lost);
-        lost.push(self.medium.clone());
-        let (lives, orders) = (self.lives, self.orders.take());
-        *self = Site::new(at, lost.len());
-        (self.lost, self.lives, self.orders) = (lost, lives, orders);
+        self.lost.push(Site::new(at, self.lost.len() + 1));
+        self.swap_disks();
+    }
+
+    /// The disk that was taken away last takes the place of this one.
+    pub fn swap_disks(&mut self) {
+        let other = self.lost.last_mut().expect("one was taken away");
+        std::mem::swap(&mut self.medium, &mut other.medium);
+        std::mem::swap(&mut self.disk, &mut other.disk);
+        std::mem::swap(&mut self.directory, &mut other.directory);
+        std::mem::swap(&mut self.cluster_id, &mut other.cluster_id);
+        std::mem::swap(&mut self.vote_seen, &mut other.vote_seen);
     }
 
     /// The log as it is written.
@@ -138,11 +190,15 @@ impl Site {
         log_of(&self.medium.written())
     }
 
-    /// Whether a disk of this place keeps the entry of a position durably.
-    fn keeps(&self, position: u64, term: u64) -> bool {
+    /// The disks of this place that keep the entry of a position durably.
+    fn keeping(&self, position: u64, term: u64) -> Vec<String> {
         let is_it = |bytes: &Bytes| number(bytes, 0) == Some(term);
-        let mut media = self.lost.iter().chain([&self.medium]);
-        media.any(|medium| medium.keeps(position - 1, is_it))
+        let disks = self
+            .lost
+            .iter()
+            .chain([self])
+            .filter(|disk| disk.medium.keeps(position - 1, is_it));
+        disks.map(|disk| disk.directory.clone()).collect()
     }
 }
 
@@ -167,16 +223,12 @@ fn log_of(loaded: &Loaded) -> Log {
 
 impl World {
     /// A world of so many controllers, none of which has ever run.
-    pub fn new(seed: u64, controllers: usize) -> Arc<World> {
-        let address = |at| {
-            (
-                u64::try_from(id(at)).expect("positive"),
-                format!("{}:{PORT}", name(at)),
-            )
-        };
+    pub fn new(seed: u64, shape: Shape) -> Arc<World> {
+        let controllers = shape.controllers;
         Arc::new(World {
             seed,
-            voters: (0..controllers).map(address).collect(),
+            shape,
+            seated: Mutex::default(),
             sites: (0..controllers).map(|at| Mutex::new(Site::new(at, 0))).collect(),
             history: Mutex::default(),
             now_ms: AtomicU64::new(0),
@@ -185,9 +237,41 @@ impl World {
         })
     }
 
-    /// How many disks are more than half of them.
-    pub fn majority(&self) -> usize {
-        self.sites.len() / 2 + 1
+    /// What a controller that begins now is told. Those that run are not told when another moves.
+    pub fn contacts(&self, at: At) -> Contacts {
+        let address = |at: At| format!("{}:{}", name(at), self.sites[at].lock().port);
+        let Shape {
+            controllers,
+            founders,
+            ..
+        } = self.shape;
+        if founders == controllers {
+            let voters = (0..founders).map(|at| (ControllerId(id(at)), address(at)));
+            return Contacts::among(voters.collect(), ControllerId(id(at)));
+        }
+        let is_told_of_all = self.shape.is_told_anew && !self.seated.lock().voters.is_empty();
+        Contacts {
+            own: address(at),
+            servers: (0..if is_told_of_all { controllers } else { founders })
+                .map(address)
+                .collect(),
+            auto_join: (founders..controllers - 1).contains(&at),
+            ..Contacts::default()
+        }
+    }
+
+    /// Has a process do something; false where there is none.
+    pub fn order(&self, at: At, order: Order) -> bool {
+        let orders = self.sites[at].lock().orders.clone();
+        orders.is_some_and(|orders| orders.send(order).is_ok())
+    }
+
+    /// Whether the disk that is there now has a vote.
+    pub fn votes(&self, at: At) -> bool {
+        self.seated
+            .lock()
+            .voters
+            .contains(&self.sites[at].lock().directory)
     }
 
     /// Time goes on.
@@ -207,10 +291,60 @@ impl World {
         std::mem::take(&mut *self.history.lock())
     }
 
-    /// How many disks would keep an entry if the power failed everywhere now.
-    pub fn durable_on(&self, position: u64, term: u64) -> usize {
-        let sites = self.sites.iter();
-        sites.filter(|site| site.lock().keeps(position, term)).count()
+    /// The disks that would keep an entry if the power failed everywhere now.
+    fn keeping(&self, position: u64, term: u64) -> BTreeSet<String> {
+        self.sites
+            .iter()
+            .flat_map(|site| site.lock().keeping(position, term))
+            .collect()
+    }
+
+    /// A controller applies an entry: how many voters keep it, and how many are a majority. A membership counts as soon as it is in
+    /// the leader's log, so it may be one behind the entry.
+    pub fn applies(&self, position: u64, term: u64) -> (usize, usize) {
+        let mut memberships = vec![self.seated.lock().voters.clone()];
+        // A leader with a slow disk may commit what only its followers have written.
+        let written = self
+            .sites
+            .iter()
+            .flat_map(|site| site.lock().medium.written().entries);
+        let is_meant =
+            |(index, entry): &(u64, Bytes)| position <= index + 1 && Some(term) <= number(entry, 0);
+        for (index, entry) in &written.filter(is_meant).collect::<BTreeSet<_>>() {
+            let Some(voters) = voters_in(entry) else { continue };
+            if index + 1 == position && number(entry, 0) == Some(term) {
+                memberships.clear();
+                self.seat(position, term, voters.clone());
+            }
+            memberships.push(voters);
+        }
+        let keeping = self.keeping(position, term);
+        let counts = memberships
+            .iter()
+            .map(|voters| (voters.intersection(&keeping).count(), voters.len() / 2 + 1));
+        counts
+            .max_by_key(|(keep, majority)| majority <= keep)
+            .expect("there is one at least")
+    }
+
+    fn seat(&self, position: u64, term: u64, voters: BTreeSet<String>) {
+        let mut seated = self.seated.lock();
+        if position <= seated.position {
+            return;
+        }
+        if 0 < seated.position && seated.voters != voters {
+            let added = &voters - &seated.voters;
+            self.note(Fact::VotersChanged {
+                behind: &added - &self.keeping(seated.position, seated.term),
+                removed: &seated.voters - &voters,
+                added,
+            });
+        }
+        *seated = Seated {
+            position,
+            term,
+            voters,
+        };
     }
 
     /// Looks at every disk for votes that became durable.

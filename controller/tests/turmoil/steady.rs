@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::chance;
 use crate::history::Fact;
 use crate::simulation::{machines, step};
-use crate::site::World;
+use crate::site::{Shape, World};
 
 /// The cluster is founded and has its leader by then.
 const SETTLED: Duration = Duration::from_secs(5);
@@ -25,7 +25,7 @@ struct Seen {
 /// disks of the others are so many times slower.
 fn watch(seed: u64, latency_ms: RangeInclusive<u64>, slowness: u64) -> Seen {
     chance::decide_by(seed);
-    let world = World::new(seed, 3);
+    let world = World::new(seed, Shape::fixed(3));
     let mut sim = machines(&world, seed, latency_ms);
     while sim.elapsed() < SETTLED {
         step(&mut sim, &world).unwrap();

@@ -262,13 +262,13 @@ pub async fn controllers(
     brokers: &[BrokerView],
 ) -> Result<Option<Vec<Address>>, Failure> {
     const BROKER: i8 = 4;
-    const VOTERS: &str = "controller.quorum.voters";
+    const KEYS: [&str; 2] = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
     // A broker describes itself only, and its address need not be the one that it was reached by.
     for broker in brokers {
         let resource = DescribeConfigsResource {
             resource_type: BROKER,
             resource_name: broker.id.to_string(),
-            configuration_keys: Some(vec![VOTERS.to_owned()]),
+            configuration_keys: Some(KEYS.map(str::to_owned).into()),
         };
         let question = DescribeConfigsRequest {
             resources: vec![resource],
@@ -283,12 +283,8 @@ pub async fn controllers(
             .results
             .iter()
             .flat_map(|result| &result.configs)
-            .find_map(|config| config.value.as_ref());
-        let address = |voter: &str| {
-            voter
-                .split_once('@')
-                .and_then(|(_, address)| address.parse().ok())
-        };
+            .find_map(|config| config.value.as_ref().filter(|value| !value.is_empty()));
+        let address = |voter: &str| voter.rsplit('@').next()?.parse().ok();
         let addresses: Vec<Address> = voters
             .into_iter()
             .flat_map(|text| text.split(',').filter_map(address))

@@ -1,17 +1,17 @@
-//! `millrace controller`: what is asked of controllers themselves. They decide whether it is safe.
+//! `millrace controller`: who has a vote. The controllers decide whether a change is safe.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use millrace_proto::v1::quorum_client::QuorumClient;
-use millrace_proto::v1::{RecoverReply, RecoverRequest};
-use tokio::time::timeout;
+use millrace_proto::v1::{RecoverReply, RecoverRequest, VoterChange};
 
-use super::options::configured;
+use super::options::{Bootstrap, configured};
 use crate::address::Address;
-use crate::cluster::access::Access;
-use crate::cluster::controllers;
+use crate::cluster::again::{Again, PAUSE};
+use crate::cluster::client::Client;
+use crate::cluster::{controllers, voters};
 use crate::outcome::Failure;
 use crate::terminal::table::numbers;
 use crate::terminal::{Style, say, say_json};
@@ -22,11 +22,36 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// What to do with controllers.
 #[derive(Debug, Subcommand)]
 pub enum ControllerCommand {
+    /// Give a vote to a controller that runs, once it has caught up.
+    Add(VoterArgs),
+    /// Take the vote from a controller, whether it runs or not. It stays without one until it is added again.
+    Remove(VoterArgs),
     /// Go on with the best log that is left, when most controllers have lost their data for good.
     ///
     /// All controllers must run, those that lost their data on empty directories. Changes of the metadata that only those held
     /// are given up, and their old directories must never come back.
     Recover(RecoverArgs),
+}
+
+/// Options of `add` and `remove`.
+#[derive(Debug, Args)]
+pub struct VoterArgs {
+    /// Its node.id.
+    #[arg(value_name = "ID", value_parser = clap::value_parser!(i32).range(0..))]
+    id: i32,
+    #[command(flatten)]
+    bootstrap: Bootstrap,
+    /// Ask these controllers instead of a broker, HOST:PORT, separated by commas.
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        value_delimiter = ',',
+        env = "MILLRACE_CONTROLLERS"
+    )]
+    controllers: Vec<Address>,
+    /// How long to wait until the change is safe.
+    #[arg(long, value_name = "SECONDS", default_value_t = 20)]
+    timeout: u32,
 }
 
 /// Options of `recover`.
@@ -53,12 +78,54 @@ pub struct RecoverArgs {
 ///
 /// # Errors
 /// What each controller has against it.
-pub async fn run(ControllerCommand::Recover(args): &ControllerCommand, style: Style) -> Result<(), Failure> {
-    let access = configured(args.command_config.as_deref(), &host::environment())?;
+pub async fn run(command: &ControllerCommand, style: Style) -> Result<(), Failure> {
+    match command {
+        ControllerCommand::Add(args) => change(VoterChange::Add, args, style).await,
+        ControllerCommand::Remove(args) => change(VoterChange::Remove, args, style).await,
+        ControllerCommand::Recover(args) => recover(args, style).await,
+    }
+}
+
+async fn change(change: VoterChange, args: &VoterArgs, style: Style) -> Result<(), Failure> {
+    let (id, access) = (args.id, args.bootstrap.access()?);
+    let again = || Again::every(PAUSE).within(Duration::from_secs(args.timeout.into()));
+    if args.controllers.is_empty() {
+        let mut client = Client::connect(&access).await?;
+        voters::insist(again(), async || {
+            voters::through_broker(&mut client, change, id).await
+        })
+        .await?;
+    } else {
+        let named = access.to(args.controllers.clone());
+        for validate_only in [true, false] {
+            voters::insist(again(), async || {
+                voters::at_controllers(&named, change, id, validate_only).await
+            })
+            .await?;
+        }
+    }
+    match (style, change == VoterChange::Add) {
+        (Style::Json, votes) => say_json(&serde_json::json!({ "controller": id, "votes": votes })),
+        (Style::Text, true) => say(&format!("Controller {id} has a vote.")),
+        (Style::Text, false) => say(&format!(
+            "Controller {id} has no vote any more, and can be stopped."
+        )),
+    }
+    Ok(())
+}
+
+async fn recover(args: &RecoverArgs, style: Style) -> Result<(), Failure> {
+    let named =
+        configured(args.command_config.as_deref(), &host::environment())?.to(args.controllers.clone());
+    let mut all = controllers::statuses(&named).await;
+    controllers::ask_the_rest(&named, &mut all).await;
     let mut refusals = vec!["no controller goes on with its log:".to_owned()];
-    for address in &args.controllers {
-        let answer = timeout(PATIENCE, recover(address, &access, args.execute)).await;
-        match answer.unwrap_or_else(|_| Err(format!("silent for {} s", PATIENCE.as_secs()))) {
+    for (address, _) in &all {
+        let request = RecoverRequest {
+            execute: args.execute,
+        };
+        let ask = async |channel| QuorumClient::new(channel).recover(request).await;
+        match controllers::call(address, named.clone(), PATIENCE, ask).await {
             Ok(reply) => {
                 show(&reply, args.execute, style);
                 return Ok(());
@@ -67,20 +134,6 @@ pub async fn run(ControllerCommand::Recover(args): &ControllerCommand, style: St
         }
     }
     Err(Failure::Refused(refusals.join("\n")))
-}
-
-async fn recover(address: &Address, access: &Access, execute: bool) -> Result<RecoverReply, String> {
-    let channel = controllers::channel(address, access.clone(), PATIENCE).await?;
-    match QuorumClient::new(channel)
-        .recover(RecoverRequest { execute })
-        .await
-    {
-        Ok(reply) => Ok(reply.into_inner()),
-        Err(status) if status.code() == tonic::Code::Unimplemented => {
-            Err("it is of a release that cannot; start it with this one".to_owned())
-        }
-        Err(status) => Err(status.message().to_owned()),
-    }
 }
 
 fn show(RecoverReply { survivor, lost }: &RecoverReply, executed: bool, style: Style) {

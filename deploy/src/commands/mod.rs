@@ -3,6 +3,7 @@
 
 pub mod acl;
 pub mod bench;
+pub mod broker;
 pub mod certificates;
 pub mod config;
 pub mod consume;
@@ -11,6 +12,7 @@ pub mod group;
 pub mod keys;
 pub mod kubernetes;
 pub mod options;
+pub mod partition;
 pub mod produce;
 pub mod ready;
 pub mod segment;

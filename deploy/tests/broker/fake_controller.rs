@@ -289,7 +289,7 @@ impl Metadata for FakeController {
                 let progress = v1::Progress {
                     committed_end: next,
                     term: 1,
-                    active: None,
+                    ..Default::default()
                 };
                 if !send(Event::Progress(progress)) {
                     return;
@@ -471,6 +471,24 @@ impl Admin for FakeController {
         &self,
         _: Request<v1::AlterUserScramCredentialsRequest>,
     ) -> Result<Response<v1::AlterUserScramCredentialsReply>, Status> {
+        Err(Status::unimplemented("no test asks for it"))
+    }
+
+    async fn reassign(&self, _: Request<v1::ReassignRequest>) -> Result<Response<v1::ReassignReply>, Status> {
+        Err(Status::unimplemented("no test asks for it"))
+    }
+
+    async fn unregister_broker(
+        &self,
+        _: Request<v1::UnregisterBrokerRequest>,
+    ) -> Result<Response<v1::UnregisterBrokerReply>, Status> {
+        Err(Status::unimplemented("no test asks for it"))
+    }
+
+    async fn change_voter(
+        &self,
+        _: Request<v1::ChangeVoterRequest>,
+    ) -> Result<Response<v1::ChangeVoterReply>, Status> {
         Err(Status::unimplemented("no test asks for it"))
     }
 }

@@ -319,6 +319,28 @@ pub const ROWS: &[Row] = &[
         &[on_topic(AlterConfigs)],
         |peer, at| say(peer, 1, &adjusted(2, at.topic)),
     ),
+    row(
+        ApiKey::AlterPartitionReassignments,
+        &[on_cluster(Alter)],
+        |peer, _| say(peer, 1, &messages::AlterPartitionReassignmentsRequest::default()),
+    ),
+    row(
+        ApiKey::ListPartitionReassignments,
+        &[on_cluster(Describe)],
+        |peer, _| say(peer, 0, &messages::ListPartitionReassignmentsRequest::default()),
+    ),
+    row(ApiKey::AddRaftVoter, &[on_cluster(Alter)], |peer, _| {
+        say(peer, 1, &messages::AddRaftVoterRequest::default())
+    }),
+    row(ApiKey::RemoveRaftVoter, &[on_cluster(Alter)], |peer, _| {
+        say(peer, 0, &messages::RemoveRaftVoterRequest::default())
+    }),
+    row(ApiKey::UnregisterBroker, &[on_cluster(Alter)], |peer, _| {
+        say(peer, 0, &messages::UnregisterBrokerRequest::default())
+    }),
+    row(ApiKey::UnregisterController, &[on_cluster(Alter)], |peer, _| {
+        say(peer, 0, &messages::UnregisterControllerRequest::default())
+    }),
     row(ApiKey::ElectLeaders, &[on_cluster(Alter)], |peer, _| {
         let request = ElectLeadersRequest {
             timeout_ms: 60_000,

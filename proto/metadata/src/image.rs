@@ -144,6 +144,13 @@ impl Image {
         self.configs.get(resource)?.get(key).map(String::as_str)
     }
 
+    /// Whether a broker gets no new replicas (R3.83).
+    #[must_use]
+    pub fn is_cordoned(&self, broker: BrokerId) -> bool {
+        let given = self.config(&ConfigResource::Broker(broker), crate::moves::CORDONED);
+        given.is_some_and(|given| given.trim() == crate::moves::ALL)
+    }
+
     /// True before the first record of a cluster.
     #[must_use]
     pub fn is_empty(&self) -> bool {

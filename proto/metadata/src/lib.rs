@@ -16,6 +16,7 @@ pub mod feature;
 pub mod ids;
 pub mod image;
 pub mod lookup;
+pub mod moves;
 #[cfg(feature = "mutants")]
 pub mod mutants;
 mod partition;

@@ -30,6 +30,12 @@ pub struct Partition {
 }
 
 impl Partition {
+    /// Whether a reassignment is in progress.
+    #[must_use]
+    pub fn is_reassigning(&self) -> bool {
+        !self.adding.is_empty() || !self.removing.is_empty()
+    }
+
     /// The directory that holds the replica on this broker; nothing where it has none.
     #[must_use]
     pub fn directory_on(&self, broker: BrokerId) -> Option<DirectoryId> {

@@ -155,6 +155,12 @@ impl Fetcher {
     /// again until it says to wait.
     #[must_use]
     pub fn next(&mut self, now: Moment) -> Next {
+        self.next_but(now, |_, _| false)
+    }
+
+    /// The same without the partitions that a throttle holds back where their logs end.
+    #[must_use]
+    pub fn next_but(&mut self, now: Moment, mut is_held: impl FnMut(PartitionId, LogEnd) -> bool) -> Next {
         if let Some(backoff) = self.unreachable
             && now < backoff.until
         {
@@ -165,6 +171,7 @@ impl Fetcher {
                 .tracks
                 .iter()
                 .filter(|(partition, track)| track.is_ready(now) && !self.is_asked(**partition))
+                .filter(|(partition, track)| !is_held(**partition, track.log.end))
                 .map(|(partition, track)| (*partition, track.fetch()))
                 .collect();
             if !fetches.is_empty() {

@@ -71,7 +71,7 @@ impl Assignment {
             partition,
             me,
             state: Arc::clone(state),
-            min_in_sync: effective(min, state.replicas.len()),
+            min_in_sync: effective(min, state.replicas.len().saturating_sub(state.adding.len())),
             registrations: registrations.collect(),
         })
     }
@@ -83,7 +83,8 @@ impl Assignment {
     }
 }
 
-/// The minimum that can be met at all: as configured, but never more than there are replicas (F-35).
+/// The minimum that can be met at all: as configured, but never more than there are replicas (F-35). Those that a
+/// reassignment adds are not counted, or writes would stop until they are copied.
 fn effective(configured: MinInSync, replicas: usize) -> MinInSync {
     MinInSync(configured.0.min(replicas).max(1))
 }

@@ -280,7 +280,8 @@ impl Leading {
     fn isr_confirmed(&mut self, state: PartitionState, at: Moment) -> Vec<Effect> {
         let other_leadership = state.leader_epoch != self.assignment.state.leader_epoch
             || state.leader != Some(self.assignment.me);
-        if other_leadership || state.epoch < self.partition_epoch {
+        // The change may have ended a reassignment, and raised the minimum with it: only the image tells.
+        if other_leadership || self.assignment.state.is_reassigning() || state.epoch < self.partition_epoch {
             self.in_sync.await_metadata();
             return Vec::new();
         }

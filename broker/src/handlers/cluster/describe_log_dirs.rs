@@ -46,7 +46,10 @@ pub async fn answer(call: Call, request: DescribeLogDirsRequest) -> DescribeLogD
     }
     let results = standings
         .into_iter()
-        .map(|(dir, standing)| result(standing, by_dir.remove(&dir).unwrap_or_default()));
+        .map(|(dir, standing)| DescribeLogDirsResult {
+            is_cordoned: call.image.is_cordoned(call.node.id),
+            ..result(standing, by_dir.remove(&dir).unwrap_or_default())
+        });
     DescribeLogDirsResponse {
         results: results.collect(),
         ..Default::default()

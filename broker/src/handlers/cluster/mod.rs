@@ -4,3 +4,5 @@ pub mod api_versions;
 pub mod describe_cluster;
 pub mod describe_log_dirs;
 pub mod describe_quorum;
+pub mod unregister_broker;
+pub mod voters;

@@ -20,6 +20,7 @@ use wire::{ErrorCode, RequestHeader};
 
 use super::fetch_answer;
 use super::fetch_read::{self, Failure, Read, Reading};
+use super::fetch_throttle::Throttled;
 use crate::errors;
 use crate::handlers::answer::{Answer, Begun, at_work, in_millis, metered};
 use crate::handlers::call::{Call, Refusable};
@@ -231,6 +232,9 @@ async fn answer(
         reads = wait(&call, &context, &reading, max_wait).await;
     }
     reads.iter().for_each(|read| count(reading.reader, read));
+    if let Some(throttled) = Throttled::of(&call, reading.reader) {
+        reads.iter().flatten().for_each(|read| throttled.charge(read));
+    }
     let noted: Vec<_> = context
         .partitions()
         .iter()
@@ -286,13 +290,17 @@ fn read_all(
     let mut outcome = Outcome::Plain;
     let partitions = context.partitions();
     let mut reads = Vec::with_capacity(partitions.len());
+    let mut throttled = Throttled::of(call, reading.reader);
     for (key, wanted) in partitions {
-        let read = match reading.nonsense {
+        let mut read = match reading.nonsense {
             Some(code) => Err(Failure::plain(code)),
             None => fetch_read::read(call, reading, key, wanted, &budget),
         };
-        match &read {
+        match &mut read {
             Ok(read) => {
+                if let Some(throttled) = &mut throttled {
+                    throttled.hold_back(read, wanted.offset);
+                }
                 budget.took(read.size() as u64);
                 if read.diverging.is_some() {
                     outcome = Outcome::News;

@@ -4,6 +4,7 @@ pub mod delete_records;
 pub mod fetch;
 mod fetch_answer;
 mod fetch_read;
+mod fetch_throttle;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;
 pub mod produce;

@@ -1,9 +1,11 @@
 //! Topics, their partitions, and who leads those.
 
+pub mod alter_partition_reassignments;
 pub mod auto_create;
 pub mod create_partitions;
 pub mod create_topics;
 pub mod delete_topics;
 pub mod describe_topic_partitions;
 pub mod elect_leaders;
+pub mod list_partition_reassignments;
 pub mod metadata;

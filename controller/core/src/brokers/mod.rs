@@ -6,3 +6,4 @@ pub mod fencing;
 pub mod heartbeat;
 pub mod producer_ids;
 pub mod registration;
+pub mod unregistration;

@@ -7,6 +7,7 @@ mod access;
 mod brokers;
 mod configs;
 mod leaders;
+mod reassignment;
 mod topics;
 
 use metadata::ids::{BrokerEpoch, BrokerId, ProducerId};
@@ -23,6 +24,7 @@ pub use leaders::{
     AlterPartition, ElectLeaders, ElectionKind, ElectionOutcome, InSyncMember, InSyncProposal,
     PartitionOutcome, PartitionStanding,
 };
+pub use reassignment::{Reassign, Reassignment};
 pub use topics::{
     Assignment, CreatePartitions, CreateTopics, DeleteTopics, MorePartitions, MorePartitionsOutcome,
     NewTopic, TopicCreation, TopicDeletion, TopicMade, TopicRef,
@@ -85,6 +87,10 @@ pub enum Command {
     AlterClientQuotas(AlterClientQuotas),
     /// Change what users log in with (R4.40).
     AlterUserScramCredentials(AlterUserScramCredentials),
+    /// Give partitions other replicas, or cancel that (R3.60).
+    Reassign(Reassign),
+    /// Forget a broker (R1.40).
+    UnregisterBroker(BrokerId),
 }
 
 /// What was decided, for whoever asked.
@@ -132,6 +138,8 @@ pub enum Reply {
     QuotasAltered(Vec<QuotaOutcome>),
     /// One result per user, in the order in which they first came up.
     ScramCredentialsAltered(Vec<ScramOutcome>),
+    /// Why not, per partition, in the order of the request.
+    Reassigned(Vec<Option<Refusal>>),
     /// Nothing to say.
     Done,
 }

@@ -40,7 +40,8 @@ pub struct PartitionChange<'a> {
     election: Election,
     movement: Movement,
     replicas: Vec<BrokerId>,
-    directories: Vec<DirectoryId>,
+    /// Replicas that get a directory with this change.
+    placed: Vec<(BrokerId, DirectoryId)>,
     emptied: Option<BrokerId>,
     in_sync: Vec<BrokerId>,
     eligible: Vec<BrokerId>,
@@ -72,7 +73,7 @@ impl<'a> PartitionChange<'a> {
             election: Election::Any,
             movement: Movement::default(),
             replicas: before.replicas.clone(),
-            directories: before.directories.clone(),
+            placed: Vec::new(),
             emptied: None,
             in_sync: before.in_sync.clone(),
             eligible: before.eligible.clone(),
@@ -94,11 +95,34 @@ impl<'a> PartitionChange<'a> {
     /// A replica begins empty in another directory.
     #[must_use]
     pub fn emptied_into(mut self, broker: BrokerId, directory: DirectoryId) -> Self {
-        let at = self.before.replicas.iter().position(|replica| *replica == broker);
-        if let Some(place) = at.and_then(|at| self.directories.get_mut(at)) {
-            *place = directory;
-            self.emptied = Some(broker);
-        }
+        self.placed.push((broker, directory));
+        self.emptied = Some(broker);
+        self
+    }
+
+    /// A reassignment begins, or gets another target (R3.61). `place` chooses the directory of a new replica.
+    #[must_use]
+    pub fn towards(mut self, target: &[BrokerId], mut place: impl FnMut(BrokerId) -> DirectoryId) -> Self {
+        let held = &self.before.replicas;
+        let mut new: Vec<BrokerId> = target.iter().copied().filter(|id| !held.contains(id)).collect();
+        new.sort_unstable();
+        self.placed = new.iter().map(|id| (*id, place(*id))).collect();
+        // The same wish once more must not make replicas of those that are still being copied.
+        self.adding.retain(|id| new.is_empty() && target.contains(id));
+        self.adding.extend(new);
+        self.removing = held.iter().copied().filter(|id| !target.contains(id)).collect();
+        self.removing.sort_unstable();
+        self.replicas = [target, &self.removing].concat();
+        self
+    }
+
+    /// A reassignment is cancelled (R3.64).
+    #[must_use]
+    pub fn cancelled(mut self) -> Self {
+        let adding = std::mem::take(&mut self.adding);
+        self.replicas.retain(|id| !adding.contains(id));
+        self.in_sync.retain(|id| !adding.contains(id));
+        self.removing.clear();
         self
     }
 
@@ -166,6 +190,10 @@ impl<'a> PartitionChange<'a> {
         let replicas: Vec<BrokerId> = self.replicas.iter().copied().filter(stays).collect();
         let has = |ids: &[BrokerId]| ids.iter().all(|id| in_sync.contains(id));
         let shrinks = self.adding.len() < self.removing.len();
+        if mutants::is_selected(Mutant::ReassignedBeforeInSync) && !has(&self.adding) {
+            self.in_sync = replicas;
+            return self.complete_reassignment();
+        }
         if in_sync.is_empty() || replicas.is_empty() || !has(&self.adding) || (shrinks && !has(&replicas)) {
             return;
         }
@@ -193,7 +221,11 @@ impl<'a> PartitionChange<'a> {
 
     /// Whether more may be committed than the eligible replicas hold.
     fn has_enough_in_sync(&self) -> bool {
-        self.in_sync.len() >= self.rules.min_in_sync.min(self.replicas.len())
+        self.in_sync.len()
+            >= self
+                .rules
+                .min_in_sync
+                .min(self.replicas.len() - self.adding.len())
     }
 
     /// R3.11, R3.12.
@@ -293,8 +325,11 @@ impl<'a> PartitionChange<'a> {
 
     fn write_assignment(&self, record: &mut PartitionChanged) {
         let directory_of = |id: &BrokerId| {
-            let at = self.before.replicas.iter().position(|replica| replica == id);
-            at.map_or(DirectoryId::UNASSIGNED, |at| self.directories[at])
+            let placed = self.placed.iter().find(|(replica, _)| replica == id);
+            let directory = placed
+                .map(|(_, directory)| *directory)
+                .or_else(|| self.before.directory_on(*id));
+            directory.unwrap_or(DirectoryId::UNASSIGNED)
         };
         let directories: Vec<DirectoryId> = self.replicas.iter().map(directory_of).collect();
         record.directories = (directories != self.before.directories).then_some(directories);

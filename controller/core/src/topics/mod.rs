@@ -8,5 +8,5 @@ pub mod create_topics;
 pub mod delete_topics;
 mod names;
 pub mod placement;
-mod replicas;
+pub(crate) mod replicas;
 mod request;

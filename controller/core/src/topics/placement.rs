@@ -49,7 +49,7 @@ pub enum NoPlacement {
 }
 
 impl Candidates {
-    /// The brokers of an image that may take replicas: all that are not shutting down, the fenced ones as a last
+    /// The brokers of an image that may take replicas: all that are not shutting down or cordoned, the fenced ones as a last
     /// resort (R2.20).
     #[must_use]
     pub fn of(image: &Image) -> Self {
@@ -57,7 +57,7 @@ impl Candidates {
         let staying = image
             .brokers
             .iter()
-            .filter(|(_, broker)| !broker.in_controlled_shutdown);
+            .filter(|(id, broker)| !broker.in_controlled_shutdown && !image.is_cordoned(**id));
         for (id, broker) in staying {
             let rack = candidates.racks.entry(broker.rack.clone()).or_default();
             if broker.fenced {

@@ -45,24 +45,32 @@ pub(super) fn assignable(
         let reason = format!("partition {partition}: {reason}");
         Err(Refusal::InvalidReplicaAssignment(reason))
     };
-    if replicas.is_empty() {
-        return invalid("it has no replica");
-    }
-    if replicas.len() != factor {
+    if !replicas.is_empty() && replicas.len() != factor {
         return invalid(&format!("it has {} replicas, not {factor}", replicas.len()));
     }
-    for (at, id) in replicas.iter().enumerate() {
-        if !image.brokers.contains_key(id) {
-            return invalid(&format!("broker {id} is not registered"));
-        }
-        if replicas[..at].contains(id) {
-            return invalid(&format!("broker {id} is given twice"));
-        }
+    if let Some(why) = unfit(image, replicas, &[]) {
+        return invalid(&why);
     }
     if !replicas.iter().any(|id| is_active(image, *id)) {
         return invalid("none of its brokers is live");
     }
     Ok(())
+}
+
+/// Why a partition that has the replicas `held` cannot have these, if it cannot.
+pub(crate) fn unfit(image: &Image, replicas: &[BrokerId], held: &[BrokerId]) -> Option<String> {
+    for (at, id) in replicas.iter().enumerate() {
+        if !image.brokers.contains_key(id) {
+            return Some(format!("broker {id} is not registered"));
+        }
+        if replicas[..at].contains(id) {
+            return Some(format!("broker {id} is given twice"));
+        }
+        if !held.contains(id) && image.is_cordoned(*id) {
+            return Some(format!("broker {id} is cordoned"));
+        }
+    }
+    replicas.is_empty().then(|| "it has no replica".to_owned())
 }
 
 fn is_active(image: &Image, id: BrokerId) -> bool {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use controller_core::command::{
     AlterConfigs, AlterPartition, Assignment, Command, ConfigAlteration, ConfigOperation, ConfigWish,
     CreatePartitions, CreateTopics, DeleteTopics, ElectLeaders, ElectionKind, InSyncMember, InSyncProposal,
-    MorePartitions, NewTopic, Reply, TopicRef,
+    MorePartitions, NewTopic, Reassign, Reassignment, Reply, TopicRef,
 };
 use controller_core::driver::event::Effect;
 use controller_core::liveness::StreamEnd;
@@ -180,6 +180,8 @@ impl Player {
             }
             "grow" => self.grow(line),
             "configure" => self.configure(line),
+            "reassign" => self.reassign(line),
+            "unregister" => self.ask(Command::UnregisterBroker(line.broker())),
             "elect" => self.elect(line),
             "elect-preferred" => self.ask(Command::ElectPreferredLeaders),
             "silence" => {
@@ -375,6 +377,20 @@ impl Player {
         }))
     }
 
+    /// A partition, and `to` whom; without that its reassignment is cancelled.
+    fn reassign(&mut self, line: &Line<'_>) -> Option<String> {
+        let (topic, index) = line.words[0].rsplit_once('-').expect("topic-partition");
+        self.ask(Command::Reassign(Reassign {
+            partitions: vec![Reassignment {
+                topic: topic.to_owned(),
+                partition: index.parse().unwrap(),
+                target: line.pairs.get("to").map(|to| ids(to)),
+            }],
+            keep_replication_factor: line.says("same-size"),
+            timeout_ms: 1000,
+        }))
+    }
+
     fn register(&mut self, line: &Line<'_>) -> Option<String> {
         let broker = line.broker();
         let mut command = self.world.registration(broker);
@@ -560,6 +576,7 @@ impl Player {
                 }
                 text
             }
+            Record::BrokerUnregistered { broker, .. } => format!("BrokerUnregistered {broker}"),
             Record::TopicCreated { name, .. } => format!("TopicCreated {name}"),
             Record::TopicDeleted { topic } => {
                 let id = PartitionId {
@@ -604,6 +621,8 @@ impl Player {
         list("in-sync", &it.in_sync);
         list("eligible", &it.eligible);
         list("replicas", &it.replicas);
+        list("adding", &it.adding);
+        list("removing", &it.removing);
         if let Some(directories) = &it.directories {
             let names: Vec<String> = directories.iter().map(directory).collect();
             write!(text, " directories=({})", names.join(",")).unwrap();
@@ -705,6 +724,7 @@ fn answer(result: &Result<Reply, Refusal>) -> Option<String> {
             .iter()
             .find_map(|it| it.as_ref().map(refused))
             .or(Some("configured".to_owned())),
+        Reply::Reassigned(refusals) => refusals[0].as_ref().map(refused),
         Reply::LeadersElected(outcomes) => {
             let told = outcomes.iter().map(|it| {
                 let result = it.refused.as_ref().map_or("elected".to_owned(), refused);

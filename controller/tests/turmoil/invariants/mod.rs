@@ -14,6 +14,7 @@ mod one_leader_a_term;
 mod one_vote_a_term;
 mod replayed;
 mod state_machines_agree;
+mod voters_change_with_care;
 
 use crate::history::History;
 
@@ -32,6 +33,7 @@ pub const LAWS: &[(&str, Law)] = &[
     ("state machines agree", state_machines_agree::check),
     ("offsets never back", offsets_never_back::check),
     ("acknowledged is kept", acknowledged_is_kept::check),
+    ("voters change with care", voters_change_with_care::check),
     ("nobody dies", nobody_dies::check),
     ("heals", heals::check),
 ];

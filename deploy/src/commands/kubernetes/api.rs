@@ -1,4 +1,4 @@
-//! Kubernetes' API, as a pod reaches it with its service account. Three verbs on four kinds are not worth a client library that
+//! Kubernetes' API, as a pod reaches it with its service account. Three verbs on five kinds are not worth a client library that
 //! is larger than the broker.
 //!
 //! Must not: show what is sent or answered, beyond the reason of a refusal: Secrets pass here.
@@ -23,7 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const BYTES_MAX: usize = 8 << 20;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 
-/// Objects of the core group. A kind is its plural; all but `nodes` are those of the pod's namespace. Errors are for people.
+/// Objects of the core group, and StatefulSets. A kind is its plural; all but `nodes` are those of the pod's namespace. Errors are for people.
 pub trait Api {
     /// One object, if it is there.
     async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, String>;
@@ -33,6 +33,13 @@ pub trait Api {
 
     /// Creates an object, or replaces the version of it that was read. Refused where somebody else came first.
     async fn write(&self, kind: &str, object: &Value) -> Result<(), String>;
+}
+
+/// Whether an error says that this pod's account, or its rights, are gone.
+pub fn is_denied(error: &str) -> bool {
+    [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN]
+        .iter()
+        .any(|status| error.contains(&format!(": {status} ")))
 }
 
 /// One text of a Secret.
@@ -101,6 +108,7 @@ impl InCluster {
     ) -> Result<Option<Value>, String> {
         let path = match kind {
             "nodes" => format!("/api/v1/nodes{rest}"),
+            "statefulsets" => format!("/apis/apps/v1/namespaces/{}/{kind}{rest}", self.namespace),
             _ => format!("/api/v1/namespaces/{}/{kind}{rest}", self.namespace),
         };
         let failed = |why: &dyn std::fmt::Display| format!("Kubernetes, {method} {path}: {why}");

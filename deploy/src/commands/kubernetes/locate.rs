@@ -1,4 +1,4 @@
-//! `kubernetes locate`: the keys of a broker that only Kubernetes knows, and only once its pod has a machine.
+//! `kubernetes locate`: the keys of a node that only Kubernetes knows, and only once its pod has a machine.
 //!
 //! Must not: give up. A container that ends waits longer each time, and a load balancer may take minutes.
 
@@ -10,7 +10,7 @@ use host::{OsDisk, replace_file};
 use metadata::config::render_property;
 
 use super::api::{Api, entry};
-use super::places::{host_of, node_of, port_of};
+use super::places::{host_of, node_of, place_of, port_of, replicas_of};
 use crate::commands::certificates::certificate::Certificate;
 use crate::commands::certificates::machine::Machine;
 use crate::outcome::Failure;
@@ -22,12 +22,16 @@ const ASK_INTERVAL: Duration = Duration::from_secs(1);
 /// Options of `locate`.
 #[derive(Debug, Args)]
 pub struct LocateArgs {
-    /// The broker's pod.
+    /// The node's pod.
     #[arg(long, value_name = "NAME")]
     pod: String,
-    /// The file for the broker's --config.
+    /// The file for the node's --config.
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
+    /// An entry of controller.quorum.voters for each pod that its StatefulSet has now, with {ordinal} for its number. With a
+    /// list from before the quorum grew, a controller on an empty volume might found a second one.
+    #[arg(long, value_name = "ID@HOST:PORT")]
+    voter: Option<String>,
     /// The label of the pod's machine that is its broker.rack.
     #[arg(long, value_name = "LABEL")]
     rack_label: Option<String>,
@@ -57,7 +61,7 @@ pub async fn run(api: &impl Api, args: &LocateArgs) -> Result<(), Failure> {
     };
     lines.iter().for_each(|line| say(line));
     let text = lines.join("\n");
-    // A broker starts on a full disk.
+    // A node starts on a full disk.
     if host::read_config_file(&args.to).is_ok_and(|before| before == text) {
         return Ok(());
     }
@@ -68,6 +72,17 @@ pub async fn run(api: &impl Api, args: &LocateArgs) -> Result<(), Failure> {
 /// The lines of the file, or what is still missing.
 pub async fn lines(api: &impl Api, args: &LocateArgs) -> Result<Vec<String>, String> {
     let mut lines = Vec::new();
+    if let Some(voter) = &args.voter {
+        let (set, ordinal) = place_of(&args.pod)?;
+        let replicas = replicas_of(api, set).await?;
+        if replicas <= ordinal {
+            return Err(format!("the StatefulSet {set} has no place for this pod"));
+        }
+        let voters: Vec<String> = (0..replicas)
+            .map(|ordinal| voter.replace("{ordinal}", &ordinal.to_string()))
+            .collect();
+        lines.push(render_property("controller.quorum.voters", &voters.join(",")));
+    }
     if let Some(service) = &args.service {
         let mut listeners = args.advertised.clone();
         listeners.push(format!("EXTERNAL://{}", address(api, service, args).await?));

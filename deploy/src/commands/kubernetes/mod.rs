@@ -1,11 +1,12 @@
 //! `millrace kubernetes`: the little that manifests cannot say themselves, in an image without a shell. Nodes know nothing of it,
 //! and never speak to Kubernetes.
 //!
-//! `api` asks Kubernetes, `places` reads its answers; `locate` runs before a broker, `secrets` beside the cluster.
+//! `api` asks Kubernetes, `places` reads its answers; `locate` runs before a node, `scale` beside it, `secrets` beside the cluster.
 
 mod api;
 mod locate;
 mod places;
+mod scale;
 mod secrets;
 #[cfg(test)]
 mod tests;
@@ -24,8 +25,12 @@ use crate::terminal::tell;
 pub enum KubernetesCommand {
     /// Make the Secrets of a cluster, and stay to renew its certificates.
     Secrets(secrets::SecretsArgs),
-    /// Write the keys of a broker that depend on where its pod is: its rack, and its address for clients outside.
+    /// Write the keys that only Kubernetes knows: a broker's rack and its address for clients outside, a controller's fellows.
     Locate(locate::LocateArgs),
+    /// Stay beside a node; when a scale-down takes its pod, drain the broker or remove the controller.
+    Scale(scale::ScaleArgs),
+    /// Wait until `scale` in this pod lets the node go.
+    Leave,
     /// Give the top of a volume to a user, where the storage does not heed fsGroup.
     Own {
         /// Where it is mounted.
@@ -57,6 +62,13 @@ pub async fn run(command: &KubernetesCommand) -> Result<(), Failure> {
             tokio::select! {
                 written = locate::run(&api, args) => written,
                 () = interrupt.next() => Err(Failure::Refused("stopped before anything was written".into())),
+            }
+        }
+        KubernetesCommand::Scale(args) => scale::run(&InCluster::of_this_pod()?, args, &mut interrupt).await,
+        KubernetesCommand::Leave => {
+            tokio::select! {
+                () = scale::until_let_go() => Ok(()),
+                () = interrupt.next() => Ok(()),
             }
         }
         KubernetesCommand::Own { volume, user } => {

@@ -17,6 +17,25 @@ const ADDRESSES: [&str; 5] = [
     "Hostname",
 ];
 
+/// How many pods a StatefulSet is to have; none when it is deleted.
+pub async fn replicas_of(api: &impl Api, name: &str) -> Result<i32, String> {
+    let set = api.get("statefulsets", name).await?.unwrap_or_default();
+    let replicas = set["spec"]["replicas"]
+        .as_i64()
+        .filter(|_| set["metadata"]["deletionTimestamp"].is_null());
+    Ok(replicas
+        .and_then(|replicas| replicas.try_into().ok())
+        .unwrap_or(0))
+}
+
+/// The StatefulSet of a pod and its ordinal, by its name.
+pub fn place_of(pod: &str) -> Result<(&str, i32), String> {
+    let place = pod
+        .rsplit_once('-')
+        .and_then(|(set, ordinal)| Some((set, ordinal.parse().ok()?)));
+    place.ok_or_else(|| format!("{pod} is no pod of a StatefulSet"))
+}
+
 /// The Node that a pod runs on.
 pub async fn node_of(api: &impl Api, pod: &str) -> Result<Option<Value>, String> {
     let pod = api.get("pods", pod).await?.unwrap_or_default();

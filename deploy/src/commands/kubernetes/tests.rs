@@ -9,7 +9,8 @@ use host::WallMs;
 use serde_json::{Value, json};
 
 use super::api::{Api, entry};
-use super::{locate, secrets};
+use super::{locate, scale, secrets};
+use crate::cluster::ask::BrokerView;
 use crate::commands::certificates::certificate::Certificate;
 
 const DAY: i64 = 24 * 60 * 60 * 1_000;
@@ -193,4 +194,43 @@ async fn a_load_balancer_is_waited_for_unless_its_name_is_given() {
                 .ends_with(&format!("//{host}:9094"))
         );
     }
+}
+
+#[tokio::test]
+async fn a_controller_is_told_of_as_many_as_there_are_now() {
+    let (api, line) = (MadeUp::default(), "--voter=900{ordinal}@b-{ordinal}:1");
+    assert!(api.located(line).await.is_err(), "alone it would found a cluster");
+    api.put("statefulsets/b", json!({ "spec": { "replicas": 2 } }));
+    assert_eq!(
+        api.located(line).await.unwrap(),
+        "controller.quorum.voters=9000@b-0:1,9001@b-1:1"
+    );
+}
+
+#[tokio::test]
+async fn only_a_scale_down_takes_a_node_out() {
+    let api = MadeUp::default();
+    assert_eq!(scale::scaled_down(&api, "b", 3).await, Ok(None));
+    for (replicas, deleted, expected) in [
+        (4, None, None),
+        (3, None, Some(3)),
+        (0, None, None),
+        (3, Some("now"), None),
+    ] {
+        let set = json!({ "metadata": { "deletionTimestamp": deleted }, "spec": { "replicas": replicas } });
+        api.put("statefulsets/b", set);
+        assert_eq!(scale::scaled_down(&api, "b", 3).await, Ok(expected));
+    }
+}
+
+#[test]
+fn one_pod_that_runs_drains_all_of_its_own_set_that_go() {
+    let brokers = [(2, "b"), (3, "b"), (4, "b"), (5, "b"), (6, "other")].map(|(id, set)| BrokerView {
+        id,
+        endpoint: format!("{set}-{id}.{set}:9091"),
+        rack: None,
+        fenced: id == 3,
+        answers: None,
+    });
+    assert_eq!(scale::leaving(&brokers, "b", 3), (vec![5, 4, 3], Some(4)));
 }

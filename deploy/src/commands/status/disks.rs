@@ -14,6 +14,7 @@ use crate::cluster::ask::BrokerView;
 use crate::cluster::client::Client;
 use crate::cluster::refusal::refuse;
 use crate::outcome::{ClientError, Failure};
+use crate::terminal::table::sized;
 
 /// How long a broker may take, connecting included. All are asked at once, beside everything else.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -67,24 +68,6 @@ impl LogDirView {
 
 const fn is_full(usable_bytes: u64, total_bytes: u64) -> bool {
     usable_bytes < FULL_BELOW_BYTES && usable_bytes < total_bytes / FULL_BELOW_SHARE
-}
-
-/// A size as people read it: `12.3 GiB`.
-fn sized(bytes: u64) -> String {
-    const UNITS: [&str; 5] = ["KiB", "MiB", "GiB", "TiB", "PiB"];
-    if bytes < 1024 {
-        return format!("{bytes} B");
-    }
-    let mut size = bytes as f64 / 1024.0;
-    let mut units = UNITS.iter();
-    let mut unit = units.next().unwrap_or(&"");
-    while 1024.0 <= size
-        && let Some(next) = units.next()
-    {
-        size /= 1024.0;
-        unit = next;
-    }
-    format!("{size:.1} {unit}")
 }
 
 /// What came of asking the brokers.

@@ -2,23 +2,17 @@
 
 use std::time::Duration;
 
-use millrace_proto::v1::metadata_client::MetadataClient;
-use millrace_proto::v1::{StatusReply, StatusRequest, VoterStatus};
+use millrace_proto::v1::{StatusReply, VoterStatus};
 use serde::Serialize;
-use tokio::time::timeout;
-use wire::messages::DescribeQuorumRequest;
-use wire::messages::describe_quorum::{Node, RequestPartitionData, RequestTopicData, ResponsePartitionData};
+use wire::messages::describe_quorum::{Node, ResponsePartitionData};
 
 use crate::address::Address;
 use crate::cluster::access::Access;
 use crate::cluster::again::Again;
 use crate::cluster::client::Client;
 use crate::cluster::controllers;
-use crate::cluster::refusal::refuse;
+use crate::cluster::voters;
 use crate::outcome::{ClientError, Failure};
-
-/// How long a controller may take to answer.
-const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A follower that its leader has not heard for so long is silent: Kafka's `controller.quorum.fetch.timeout.ms`, after
 /// which a live one would have asked again several times.
@@ -97,32 +91,11 @@ async fn told_by_broker(
     client: &mut Client,
     cluster_id: Option<&str>,
 ) -> Result<Option<QuorumView>, Failure> {
-    let partitions = vec![RequestPartitionData::default()];
-    let topics = vec![RequestTopicData {
-        topic_name: "__cluster_metadata".to_owned(),
-        partitions,
-    }];
-    let answer = match client.ask(2, &DescribeQuorumRequest { topics }).await {
-        Ok((_, answer)) => answer,
-        Err(ClientError::NotServed { .. }) => return Ok(None),
-        Err(error) => return Err(error.into()),
-    };
-    refuse(
-        answer.error_code,
-        answer.error_message.as_deref(),
-        "the quorum cannot be described",
-    )?;
-    let Some(log) = answer.topics.first().and_then(|topic| topic.partitions.first()) else {
-        return Err(Failure::Refused(
-            "the quorum cannot be described: the answer is empty".to_owned(),
-        ));
-    };
-    refuse(
-        log.error_code,
-        log.error_message.as_deref(),
-        "the quorum cannot be described",
-    )?;
-    Ok(Some(described(log, &answer.nodes, cluster_id)))
+    match voters::describe(client).await {
+        Ok((log, nodes)) => Ok(Some(described(&log, &nodes, cluster_id))),
+        Err(Failure::Client(ClientError::NotServed { .. })) => Ok(None),
+        Err(failure) => Err(failure),
+    }
 }
 
 /// What the leader says of all. Who is silent is judged by its own clock: this machine's may be another.
@@ -180,34 +153,22 @@ pub async fn by_controllers(controllers: &Access) -> QuorumView {
     new_leader().settled(look, QuorumView::is_unheard).await
 }
 
-async fn told_by_controllers(controllers: &Access) -> QuorumView {
-    let ask = |address: Address| {
-        let access = controllers.clone();
-        tokio::spawn(async move { (address.clone(), status_of(&address, access).await) })
-    };
-    let asked: Vec<_> = controllers.brokers.iter().cloned().map(ask).collect();
-    let mut answers = Vec::new();
-    for one in asked {
-        match one.await {
-            Ok(answer) => answers.push(answer),
-            Err(error) => std::panic::resume_unwind(error.into_panic()),
-        }
+async fn told_by_controllers(named: &Access) -> QuorumView {
+    let mut answers = controllers::statuses(named).await;
+    if !answers
+        .iter()
+        .any(|(_, answer)| answer.as_ref().is_ok_and(|reply| reply.active))
+    {
+        controllers::ask_the_rest(named, &mut answers).await;
     }
+    // A list of controllers outlives those that were removed.
+    let removed = answers
+        .iter()
+        .flat_map(|(_, answer)| answer)
+        .flat_map(|reply| &reply.removed);
+    let removed: Vec<String> = removed.map(|one| one.address.clone()).collect();
+    answers.retain(|(address, answer)| answer.is_ok() || !removed.contains(&address.to_string()));
     judge(answers)
-}
-
-async fn status_of(address: &Address, access: Access) -> Result<StatusReply, String> {
-    let turn = async {
-        let channel = controllers::channel(address, access, TIMEOUT).await?;
-        MetadataClient::new(channel)
-            .status(StatusRequest {})
-            .await
-            .map(tonic::Response::into_inner)
-            .map_err(|status| status.message().to_owned())
-    };
-    timeout(TIMEOUT, turn)
-        .await
-        .unwrap_or_else(|_| Err(format!("silent for {} s", TIMEOUT.as_secs())))
 }
 
 /// One view of what each controller says of itself and the leader says of all.

@@ -7,9 +7,10 @@ use clap::Args;
 use crate::commands::options::pair;
 
 /// Options of `up`.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub struct UpArgs {
-    /// How many controllers to start; they are numbered from 101, brokers from 1.
+    /// How many controllers to start; they are numbered from 101, brokers from 1. On data of another number the quorum is
+    /// made larger or smaller first.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     pub controllers: u8,
     /// How many brokers to start.

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! millrace-data/
-//!   cluster.properties     the cluster's id and how many controllers it has: made once
+//!   cluster.properties     the cluster's id and how many controllers it has
 //!   up.lock                held while `millrace up` runs
 //!   certificates/          with --secure: see `millrace certificates`
 //!   users/alice/           with --secure: what a user logs in with
@@ -15,7 +15,7 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use host::{Disk, Entropy, LockGuard, OsClock, OsDisk, OsEntropy, replace_file, replace_private_file};
-use metadata::config::{parse_properties, render_property};
+use metadata::config::{Warning, parse_properties, render_property};
 
 use super::args::UpArgs;
 use super::found::{self, Found};
@@ -45,6 +45,8 @@ pub struct Layout {
     pub plan: Plan,
     /// With what.
     pub binaries: Binaries,
+    /// The quorum may have other voters than were asked for: the plan has the controllers of both.
+    pub is_resizing: bool,
     _lock: LockGuard,
 }
 
@@ -81,11 +83,17 @@ pub fn open(args: &UpArgs) -> Result<Layout, Failure> {
     })?;
     let known = known_cluster(&disk, &trial, args)?;
     let was_begun = known.is_some();
-    let cluster_id = match known {
-        Some(known) => known.id,
-        None => make_cluster(&disk, &dir, args.controllers)?,
-    };
-    let mut plan = Plan::new(args, dir, cluster_id).map_err(Failure::Usage)?;
+    let cluster = cluster_for(known, &dir, args.controllers)?;
+    let controllers = cluster.controllers;
+    let mut plan = Plan::new(
+        &UpArgs {
+            controllers,
+            ..args.clone()
+        },
+        dir,
+        cluster.id,
+    )
+    .map_err(Failure::Usage)?;
     let protection = protection::prepare(&plan, &OsClock::new())?;
     user::prepare(&mut plan, &OsEntropy)?;
     for node in &plan.nodes {
@@ -99,6 +107,20 @@ pub fn open(args: &UpArgs) -> Result<Layout, Failure> {
         written.map_err(|error| at_start(&node.config_path().display().to_string(), &error))?;
     }
     protection.iter().for_each(|line| tell(line));
+    if cluster.is_resizing {
+        no_node_runs(&plan)?;
+    } else {
+        warn(&plan, &warnings, was_begun);
+    }
+    Ok(Layout {
+        plan,
+        binaries,
+        is_resizing: cluster.is_resizing,
+        _lock: lock,
+    })
+}
+
+fn warn(plan: &Plan, warnings: &[Warning], was_begun: bool) {
     warnings
         .iter()
         .for_each(|warning| tell(&format!("warning: {warning}")));
@@ -111,27 +133,11 @@ pub fn open(args: &UpArgs) -> Result<Layout, Failure> {
     late.iter()
         .chain(&high)
         .for_each(|line| tell(&format!("warning: {line}")));
-    Ok(Layout {
-        plan,
-        binaries,
-        _lock: lock,
-    })
 }
 
 /// The cluster that a directory holds, if it may be started there.
 fn known_cluster(disk: &dyn Disk, trial: &Plan, args: &UpArgs) -> Result<Option<Cluster>, Failure> {
     let known = read_cluster(disk, &trial.dir)?;
-    if let Some(known) = &known
-        && known.controllers != args.controllers
-    {
-        let line = format!(
-            "{} holds a cluster of {}, not {}; use the same --controllers or another --dir",
-            trial.dir.display(),
-            counted(known.controllers, "controller"),
-            args.controllers
-        );
-        return Err(Failure::Usage(vec![line]));
-    }
     if known.is_some() {
         no_broker_is_left_out(disk, trial, args)?;
         no_node_runs(trial)?;
@@ -146,7 +152,9 @@ fn no_broker_is_left_out(disk: &dyn Disk, trial: &Plan, args: &UpArgs) -> Result
     let mut left_out = Vec::new();
     for id in (1..=u8::MAX).filter(|id| args.brokers < *id) {
         let path = data(id);
-        let holds = disk.exists(&path);
+        let holds = disk
+            .exists(&path)
+            .map(|exists| exists && !was_emptied(disk, &path));
         if holds.map_err(|error| Failure::Usage(vec![format!("{}: {error}", path.display())]))? {
             left_out.push(id);
         }
@@ -155,13 +163,24 @@ fn no_broker_is_left_out(disk: &dyn Disk, trial: &Plan, args: &UpArgs) -> Result
         return Ok(());
     };
     let line = format!(
-        "{} holds data of {}, and --brokers {} would leave {} out; use --brokers {last} or another --dir",
+        "{} holds data of {}, and --brokers {} would leave {} out; use --brokers {last} or another --dir. \
+         `millrace broker drain` empties a broker",
         trial.dir.display(),
         counted(*last, "broker"),
         args.brokers,
         numbers(&left_out.iter().map(|id| i32::from(*id)).collect::<Vec<_>>()),
     );
     Err(Failure::Usage(vec![line]))
+}
+
+/// Whether a broker has run on a directory and left no partition there, as after a drain.
+fn was_emptied(disk: &dyn Disk, data: &Path) -> bool {
+    let entries = disk.list(data).unwrap_or_default();
+    let is_partition = |name: &str| {
+        name.rsplit_once('-')
+            .is_some_and(|(_, index)| index.parse::<u32>().is_ok())
+    };
+    !entries.is_empty() && !entries.iter().any(|entry| is_partition(&entry.name))
 }
 
 /// Refuses to begin beside processes of the same cluster: they hold ports and directories, whichever ports are asked for.
@@ -241,6 +260,8 @@ fn check_ports(plan: &Plan) -> Result<(), Failure> {
 struct Cluster {
     id: String,
     controllers: u8,
+    /// Not all of them need have a vote.
+    is_resizing: bool,
 }
 
 fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<Cluster>, Failure> {
@@ -263,22 +284,62 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<Cluster>, Failure>
     let id = value("cluster.id").filter(|id| !id.is_empty());
     let controllers = value("controllers").and_then(|count| count.parse().ok());
     match (id, controllers) {
-        (Some(id), Some(controllers)) => Ok(Some(Cluster { id, controllers })),
+        (Some(id), Some(controllers)) => Ok(Some(Cluster {
+            id,
+            controllers,
+            is_resizing: value("resizing").is_some(),
+        })),
         _ => Err(broken("it must give cluster.id and controllers".to_owned())),
     }
 }
 
-fn make_cluster(disk: &dyn Disk, dir: &Path, controllers: u8) -> Result<String, Failure> {
-    let id = new_cluster_id(&OsEntropy);
+/// The cluster that is begun now. A change of its size is noted before it begins, so that the next start finishes it.
+fn cluster_for(known: Option<Cluster>, dir: &Path, controllers: u8) -> Result<Cluster, Failure> {
+    let cluster = match known {
+        Some(known) if known.controllers == controllers => return Ok(known),
+        Some(known) => Cluster {
+            controllers: controllers.max(known.controllers),
+            is_resizing: true,
+            ..known
+        },
+        None => Cluster {
+            id: new_cluster_id(&OsEntropy),
+            controllers,
+            is_resizing: false,
+        },
+    };
+    write_cluster(dir, &cluster).map(|()| cluster)
+}
+
+fn write_cluster(dir: &Path, cluster: &Cluster) -> Result<(), Failure> {
     let text = format!(
-        "# Made at the first start of `millrace up`; the data beside it belongs to this cluster.\n{}\n{}\n",
-        render_property("cluster.id", &id),
-        render_property("controllers", &controllers.to_string())
+        "# Kept by `millrace up`; the data beside it belongs to this cluster.\n{}\n{}\n{}",
+        render_property("cluster.id", &cluster.id),
+        render_property("controllers", &cluster.controllers.to_string()),
+        if cluster.is_resizing {
+            "resizing=true\n"
+        } else {
+            ""
+        }
     );
     let path = dir.join("cluster.properties");
-    replace_file(disk, &path, text.as_bytes())
-        .map_err(|error| Failure::Usage(vec![format!("{}: {error}", path.display())]))?;
-    Ok(id)
+    replace_file(&OsDisk, &path, text.as_bytes())
+        .map_err(|error| Failure::Usage(vec![format!("{}: {error}", path.display())]))
+}
+
+impl Layout {
+    /// The first so many controllers are the voters now.
+    ///
+    /// # Errors
+    /// When that cannot be written down.
+    pub fn resized(self, controllers: u8) -> Result<(), Failure> {
+        let cluster = Cluster {
+            id: self.plan.cluster_id,
+            controllers,
+            is_resizing: false,
+        };
+        write_cluster(&self.plan.dir, &cluster)
+    }
 }
 
 /// A random id in Kafka's notation; never one that a command line would take for an option.
@@ -316,11 +377,20 @@ mod tests {
     fn a_cluster_is_made_once_and_read_back() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(read_cluster(&OsDisk, dir.path()).unwrap(), None);
-        let id = make_cluster(&OsDisk, dir.path(), 3).unwrap();
-        assert_eq!(
-            read_cluster(&OsDisk, dir.path()).unwrap(),
-            Some(Cluster { id, controllers: 3 })
-        );
+        let made = cluster_for(None, dir.path(), 3).unwrap();
+        assert_eq!((made.controllers, made.is_resizing), (3, false));
+        assert_eq!(read_cluster(&OsDisk, dir.path()).unwrap(), Some(made));
+    }
+
+    #[test]
+    fn a_change_of_size_that_was_cut_short_is_remembered_with_all_its_controllers() {
+        let dir = tempfile::tempdir().unwrap();
+        let begun = [3, 5, 3, 5].map(|wanted| {
+            let cluster =
+                cluster_for(read_cluster(&OsDisk, dir.path()).unwrap(), dir.path(), wanted).unwrap();
+            (cluster.controllers, cluster.is_resizing)
+        });
+        assert_eq!(begun, [(3, false), (5, true), (5, true), (5, true)]);
     }
 
     #[test]

@@ -11,6 +11,7 @@ pub(crate) mod password;
 pub(crate) mod plan;
 mod protection;
 pub(crate) mod ready;
+mod resize;
 mod stop;
 mod user;
 
@@ -40,10 +41,17 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// # Errors
 /// With exit code 2 when it cannot begin, with 1 when a node ends before all serve or has to be killed at the end.
 pub async fn run(args: &UpArgs, style: Style) -> Result<(), Failure> {
-    let layout = layout::open(args)?;
+    let mut layout = layout::open(args)?;
+    let mut signals = Interrupt::of_nodes()?;
+    if layout.is_resizing {
+        if !resize::to(args.controllers, &layout, &mut signals).await? {
+            return Ok(());
+        }
+        layout.resized(args.controllers)?;
+        layout = layout::open(args)?;
+    }
     let plan = &layout.plan;
     let access = access(plan)?;
-    let mut signals = Interrupt::of_nodes()?;
     terminal::wait_for_nobody();
     // The nodes would do it themselves; a hard limit that is low is told by them.
     let _ = host::take_all_descriptors();

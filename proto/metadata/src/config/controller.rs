@@ -8,12 +8,15 @@ use super::broker::{
 };
 use super::error::{ConfigError, Problem};
 use super::initial::{InitialCredential, initial_credentials};
-use super::listeners::{ControllerListener, controller_listeners, login_to_controllers, tls_to_controllers};
+use super::listeners::{
+    ControllerListener, advertised_by_controller, controller_listeners, login_to_controllers,
+    tls_to_controllers,
+};
 use super::metrics_listener::{MetricsListener, metrics_listener};
 use super::node::{NodeConfig, Role};
 use super::sasl::LoginSettings;
 use super::tls::TlsSettings;
-use super::voters::{VOTERS, Voter, voters};
+use super::voters::{ControllerAddress, SERVERS, VOTERS, Voter, servers, voters};
 use crate::access::Authorizer;
 use crate::ids::ControllerId;
 use crate::principal::Principal;
@@ -21,7 +24,7 @@ use crate::principal::Principal;
 /// The settings of a controller. Topic settings come from [`super::TopicSettings`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerSettings {
-    /// `node.id`; it is one of the voters.
+    /// `node.id`.
     pub node_id: ControllerId,
     /// `cluster.id`; without it the controllers choose one at their first start.
     pub cluster_id: Option<String>,
@@ -39,8 +42,14 @@ pub struct ControllerSettings {
     pub initial_credentials: Vec<InitialCredential>,
     /// `super.users`: who may be a node.
     pub super_users: Vec<Principal>,
-    /// `controller.quorum.voters`, by id; this node is among them.
+    /// `controller.quorum.voters`, by id; this node is among them, unless there are bootstrap servers.
     pub voters: Vec<Voter>,
+    /// `controller.quorum.bootstrap.servers`.
+    pub bootstrap_servers: Vec<ControllerAddress>,
+    /// `controller.quorum.auto.join.enable`.
+    pub auto_join: bool,
+    /// Host and port at which other nodes reach this one; no host is the name of this machine.
+    pub advertised: (Option<String>, u16),
     /// `metadata.log.dir`, else the first of the log directories.
     pub metadata_dir: PathBuf,
     /// How long a controller waits for a leader before it stands for election.
@@ -95,6 +104,12 @@ impl ControllerSettings {
         let dirs = log_dirs(config, &mut errors);
         let metadata_dir = config.text("metadata.log.dir").map(PathBuf::from);
         let listeners = controller_listeners(config, &mut errors);
+        let voters = own_voters(config, &mut errors);
+        let advertised = match voters.iter().find(|voter| voter.id.0 == config.node_id().0) {
+            Some(own) => Some((Some(own.host.clone()), own.port)),
+            None if config.list(SERVERS).is_empty() => None,
+            None => advertised_by_controller(config, &listeners, &mut errors).map(|own| (own.host, own.port)),
+        };
         let settings = Self {
             node_id: ControllerId(config.node_id().0),
             cluster_id: cluster_id(config, &mut errors),
@@ -105,7 +120,10 @@ impl ControllerSettings {
             authorizer: authorizer(config, &mut errors),
             initial_credentials: initial_credentials(config, &mut errors),
             super_users: super_users(config, &mut errors),
-            voters: own_voters(config, &mut errors),
+            voters,
+            bootstrap_servers: servers(config, &mut errors),
+            auto_join: config.truth("controller.quorum.auto.join.enable"),
+            advertised: advertised.unwrap_or_default(),
             metadata_dir: metadata_dir.or_else(|| dirs.first().cloned()).unwrap_or_default(),
             election: ElectionTimeout::read(config, &mut errors),
             heartbeat_interval: positive_millis(config, "broker.heartbeat.interval.ms", &mut errors),
@@ -181,12 +199,12 @@ impl ElectionTimeout {
 fn own_voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<Voter> {
     let before = errors.len();
     let voters = voters(config, errors);
-    if before < errors.len() {
+    if before < errors.len() || !config.list(SERVERS).is_empty() {
         return voters;
     }
     if voters.is_empty() {
-        let allowed =
-            "all controllers, this one included, must be given as id@host:port, separated by commas";
+        let allowed = "all controllers, this one included, must be given as id@host:port, separated by commas, or be found at \
+             controller.quorum.bootstrap.servers";
         errors.push(ConfigError::missing(VOTERS, allowed));
     } else if !voters.iter().any(|voter| voter.id.0 == config.node_id().0) {
         let given = config.given_text(VOTERS).unwrap_or_default();

@@ -4,6 +4,7 @@ use super::by_address::{self, connections_by_address};
 use super::catalogue::{Key, Scope, State, Update, catalogue};
 use super::error::{ConfigError, Problem};
 use super::node::{is_of_listeners, of_one_listener, of_one_mechanism, promises_nothing, refused_protection};
+use crate::moves;
 use crate::record::ConfigResource;
 
 /// Keys that Kafka takes up at run time and that are only read at the start here.
@@ -60,6 +61,9 @@ pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> R
     }
     if key.update == Update::PerBroker && *resource == ConfigResource::ClusterDefault {
         return refused("it can be set for one broker at a time only");
+    }
+    if name == moves::CORDONED && text.trim() == moves::ALL {
+        return Ok(());
     }
     value_is_right(key, text)
 }

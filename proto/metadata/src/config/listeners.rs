@@ -266,6 +266,24 @@ fn controller_names(config: &NodeConfig) -> Vec<String> {
 }
 
 /// The endpoints of a key, errors for entries that are none and for names given twice.
+/// What others dial to reach a controller that is not among its own voters.
+pub(super) fn advertised_by_controller(
+    config: &NodeConfig,
+    listeners: &[ControllerListener],
+    errors: &mut Vec<ConfigError>,
+) -> Option<Endpoint> {
+    let name = controller_names(config).into_iter().next()?;
+    let bound = listeners.iter().map(|listener| listener.bind.clone());
+    let mut all = endpoints(config, ADVERTISED, errors).into_iter().chain(bound);
+    let found = all.find(|endpoint| endpoint.name == name);
+    let found = found.filter(|found| found.port != 0 && !found.host.as_deref().is_some_and(is_unspecified));
+    if found.is_none() && !listeners.is_empty() {
+        let allowed = format!("{name}://host:port must say where the other nodes reach this controller");
+        errors.push(ConfigError::missing(ADVERTISED, allowed));
+    }
+    found
+}
+
 fn endpoints(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> Vec<Endpoint> {
     let mut found: Vec<Endpoint> = Vec::new();
     for entry in config.list(key) {

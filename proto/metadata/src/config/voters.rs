@@ -82,6 +82,22 @@ pub(super) fn controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
         };
         return voters.into_iter().map(address).collect();
     }
+    let found = servers(config, errors);
+    if found.is_empty()
+        && !errors
+            .iter()
+            .any(|error| error.key == VOTERS || error.key == SERVERS)
+    {
+        errors.push(ConfigError::missing(
+            VOTERS,
+            "the controllers must be given as id@host:port, separated by commas",
+        ));
+    }
+    found
+}
+
+/// The bootstrap servers that are given; errors for entries that are none.
+pub(super) fn servers(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<ControllerAddress> {
     let mut found = Vec::new();
     for entry in config.list(SERVERS) {
         match host_and_port(&entry) {
@@ -93,16 +109,6 @@ pub(super) fn controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
                 "host:port, separated by commas",
             )),
         }
-    }
-    if found.is_empty()
-        && !errors
-            .iter()
-            .any(|error| error.key == VOTERS || error.key == SERVERS)
-    {
-        errors.push(ConfigError::missing(
-            VOTERS,
-            "the controllers must be given as id@host:port, separated by commas",
-        ));
     }
     found
 }

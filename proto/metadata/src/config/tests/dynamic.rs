@@ -60,7 +60,7 @@ fn what_is_read_at_the_start_or_is_no_value_of_the_key_is_refused() {
             "x",
             Problem::WrongType,
         ),
-        ("leader.replication.throttled.rate", "5", Problem::Protection),
+        ("leader.replication.throttled.rate", "-5", Problem::OutOfRange),
     ] {
         for resource in [&ONE, &ALL] {
             let refused = validate_override(resource, key, value).unwrap_err();

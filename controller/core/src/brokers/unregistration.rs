@@ -1,0 +1,35 @@
+//! The end of a broker id, at an operator's word (R1.40). Partitions that still name it keep it as a replica that is offline.
+
+use metadata::access::Operation;
+use metadata::ids::BrokerId;
+use metadata::moves::CORDONED;
+use metadata::record::{ConfigResource, Record};
+
+use crate::command::Reply;
+use crate::decision::{Decision, View};
+use crate::leaders::departure;
+use crate::refusal::Refusal;
+
+/// Forgets a broker, whether it runs or not.
+///
+/// # Errors
+/// When whoever asks may not alter the cluster, or there is no such broker.
+pub fn unregister(view: &View<'_>, broker: BrokerId) -> Result<Decision, Refusal> {
+    view.expect_on_cluster(Operation::Alter)?;
+    let held = view.image.brokers.get(&broker);
+    let epoch = held.ok_or(Refusal::BrokerNotRegistered(broker))?.epoch;
+    let mut records = departure::leave(view.image, view.settings, broker);
+    // Whoever gets the id next is there to take replicas.
+    if view.image.is_cordoned(broker) {
+        records.push(Record::ConfigChanged {
+            resource: ConfigResource::Broker(broker),
+            key: CORDONED.to_owned(),
+            value: None,
+        });
+    }
+    records.push(Record::BrokerUnregistered { broker, epoch });
+    Ok(Decision {
+        records,
+        ..Decision::of(Reply::Done)
+    })
+}

@@ -1,0 +1,74 @@
+//! Commands about nodes that come and go: replicas that move, brokers that are forgotten, voters.
+
+use controller_core::command::{Command, Reassign, Reassignment, Reply};
+use controller_core::refusal::Refusal;
+use controller_core::voters::wishes::{Change, Wish};
+use metadata::ids::{BrokerId, ControllerId};
+use millrace_proto::v1;
+
+use super::admin::{Admin, out_of_place};
+use super::caller::on_behalf_of;
+
+impl Admin {
+    pub(super) async fn move_replicas(&self, request: v1::ReassignRequest) -> v1::ReassignReply {
+        let wish = |one: v1::Reassignment| Reassignment {
+            topic: one.topic,
+            partition: one.partition,
+            target: one
+                .target
+                .map(|target| target.brokers.into_iter().map(BrokerId).collect()),
+        };
+        let command = Command::Reassign(Reassign {
+            partitions: request.partitions.into_iter().map(wish).collect(),
+            keep_replication_factor: request.keep_replication_factor,
+            timeout_ms: request.timeout_ms,
+        });
+        let answer = self.ask(command, on_behalf_of(request.caller)).await;
+        let mut reply = v1::ReassignReply {
+            visible_at: answer.visible_at.0,
+            ..Default::default()
+        };
+        let result = |refused: Option<Refusal>| v1::ReassignmentResult {
+            refused: refused.map(|refusal| self.0.refusal(&refusal)),
+        };
+        match answer.result {
+            Ok(Reply::Reassigned(refusals)) => reply.partitions = refusals.into_iter().map(result).collect(),
+            Ok(other) => reply.refusal = self.refused(&out_of_place(&other)),
+            Err(refusal) => reply.refusal = self.refused(&refusal),
+        }
+        reply
+    }
+
+    pub(super) async fn forget_broker(
+        &self,
+        request: v1::UnregisterBrokerRequest,
+    ) -> v1::UnregisterBrokerReply {
+        let command = Command::UnregisterBroker(BrokerId(request.broker));
+        let answer = self.ask(command, on_behalf_of(request.caller)).await;
+        v1::UnregisterBrokerReply {
+            refusal: answer.result.err().map(|refusal| self.0.refusal(&refusal)),
+            visible_at: answer.visible_at.0,
+        }
+    }
+
+    pub(super) async fn change_seat(&self, request: v1::ChangeVoterRequest) -> v1::ChangeVoterReply {
+        let wish = Wish {
+            change: match request.change() {
+                v1::VoterChange::Add => Change::Add,
+                v1::VoterChange::Remove => Change::Remove,
+                v1::VoterChange::Unregister => Change::Unregister,
+            },
+            controller: ControllerId(request.controller),
+            directory: request.directory,
+        };
+        let done = self.0.quorum.change_voter(&wish, request.validate_only).await;
+        if !request.validate_only && done != Err(Refusal::NotActive) {
+            let refused = done.as_ref().err().map(ToString::to_string);
+            tracing::info!(change = ?wish.change, controller = request.controller, by = request.principal, refused,
+                "a change of the voters was asked for");
+        }
+        v1::ChangeVoterReply {
+            refusal: done.err().map(|refusal| self.0.refusal(&refusal)),
+        }
+    }
+}
