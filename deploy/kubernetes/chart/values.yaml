@@ -20,7 +20,7 @@ config:
   auto.create.topics.enable: false
 
 controller:
-  # It stays that of the first install. Pod N is node 9000 + N.
+  # Pod N is node 9000 + N.
   replicas: 3
   config: {}
   resources:
@@ -54,6 +54,17 @@ broker:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+
+# With fewer replicas, the brokers that go are drained first, and the controllers give up their votes.
+scaleDown:
+  # Bytes a second that each broker sends and fetches for it.
+  throttle: 50000000
+  # After so long Kubernetes kills a broker, drained or not; its volume stays.
+  drainSeconds: 7200
+  # Of the container `scale`, which waits beside every node.
+  resources:
+    requests: {cpu: 10m, memory: 16Mi}
+    limits: {cpu: 500m, memory: 512Mi}
 
 placement:
   # No two brokers on one machine, nor two controllers; with false that is only preferred.

@@ -108,6 +108,17 @@ metadata:
 apiVersion: v1
 kind: ServiceAccount
 metadata:
+  name: "millrace-controller"
+  namespace: "millrace"
+  labels:
+    app.kubernetes.io/name: millrace
+    app.kubernetes.io/instance: "millrace"
+    app.kubernetes.io/component: controller
+---
+# Source: millrace/templates/rights.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
   name: "millrace-secrets"
   namespace: "millrace"
   labels:
@@ -151,6 +162,20 @@ metadata:
     app.kubernetes.io/component: broker
 rules:
   - {apiGroups: [""], resources: [pods], verbs: [get]}
+  - {apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [millrace-broker]}
+---
+# Source: millrace/templates/rights.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: "millrace-controller"
+  namespace: "millrace"
+  labels:
+    app.kubernetes.io/name: millrace
+    app.kubernetes.io/instance: "millrace"
+    app.kubernetes.io/component: controller
+rules:
+  - {apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [millrace-controller]}
 ---
 # Source: millrace/templates/rights.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -186,6 +211,19 @@ metadata:
     app.kubernetes.io/component: broker
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: millrace-broker}
 subjects: [{kind: ServiceAccount, name: millrace-broker, namespace: "millrace"}]
+---
+# Source: millrace/templates/rights.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: "millrace-controller"
+  namespace: "millrace"
+  labels:
+    app.kubernetes.io/name: millrace
+    app.kubernetes.io/instance: "millrace"
+    app.kubernetes.io/component: controller
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: millrace-controller}
+subjects: [{kind: ServiceAccount, name: millrace-controller, namespace: "millrace"}]
 ---
 # Source: millrace/templates/rights.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -361,6 +399,8 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       automountServiceAccountToken: false
+      # For a scale-down; and a broker may take five minutes to hand over what it leads.
+      terminationGracePeriodSeconds: 300
       # Nodes dial full names; a question that gets lost costs one second instead of five.
       dnsConfig:
         options: [{name: ndots, value: "2"}, {name: timeout, value: "1"}, {name: attempts, value: "3"}]
@@ -382,6 +422,7 @@ spec:
               app.kubernetes.io/component: controller
               app.kubernetes.io/instance: millrace
               app.kubernetes.io/name: millrace
+      serviceAccountName: millrace-controller
       initContainers:
         - name: own
           image: localhost/millrace:0.1.0
@@ -407,6 +448,34 @@ spec:
               memory: 512Mi
           volumeMounts:
             - {name: data, mountPath: /volume}
+        - name: locate
+          image: "localhost/millrace:0.1.0"
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          command: [millrace, kubernetes, locate]
+          args:
+            - --pod=$(POD)
+            # Not into an emptyDir: drains and the cluster autoscaler stop at pods that have one.
+            - --to=/var/lib/millrace/located.properties
+            - --voter=900{ordinal}@millrace-controller-{ordinal}.millrace-controller.$(NAMESPACE).svc.cluster.local:9093
+          env:
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+          resources:
+            limits:
+              cpu: 1
+              memory: 512Mi
+            requests:
+              cpu: 100m
+              memory: 512Mi
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/millrace}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       containers:
         # Dashboards for Kafka find a container's memory and processor time by this name.
         - name: kafka
@@ -419,10 +488,11 @@ spec:
             capabilities: {drop: [ALL]}
           command: [millrace-controller]
           args:
+            - --config=/var/lib/millrace/located.properties
             - "--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
             - "--set=auto.create.topics.enable=false"
             - "--set=controller.listener.names=CONTROLLER"
-            - "--set=controller.quorum.voters=9000@millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,9001@millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,9002@millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"
+            - "--set=controller.quorum.auto.join.enable=true"
             - "--set=default.replication.factor=3"
             - "--set=listener.security.protocol.map=CONTROLLER:SSL"
             - "--set=listeners=CONTROLLER://:9093"
@@ -457,17 +527,22 @@ spec:
           ports:
             - {name: metrics, containerPort: 9404}
             - {name: controller, containerPort: 9093}
+          lifecycle:
+            preStop:
+              exec: {command: [millrace, kubernetes, leave]}
           # /livez answers from the first moment, however long logs are recovered.
           startupProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 120
+            terminationGracePeriodSeconds: 30
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30
           # An election must not make a pod unready: Kubernetes evicts an unready pod by what the budget counted a moment before.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
@@ -484,9 +559,52 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/millrace}
             - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
+        - name: scale
+          image: "localhost/millrace:0.1.0"
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          command: [millrace, kubernetes, scale]
+          args:
+            - --pod=$(POD)
+            - --mark=/var/lib/millrace/scaled-down
+            - --controller=900$(ORDINAL)
+            - --controllers=$(MILLRACE_CONTROLLERS),millrace-controller-$(ORDINAL).millrace-controller.$(NAMESPACE).svc.cluster.local:9093
+          env:
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+            - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
+            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
+            - {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
+            - {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
+            - {name: MILLRACE_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/millrace/tls}
+            - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_TYPE, value: PEM}
+            - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/millrace/tls/ca.crt}
+          resources:
+            limits:
+              cpu: 500m
+              memory: 512Mi
+            requests:
+              cpu: 10m
+              memory: 16Mi
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/millrace}
+            - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
         - name: tls
           secret: {secretName: "millrace-controller-tls"}
+        # For `locate` and `scale` alone: what serves clients has no way to Kubernetes.
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, expirationSeconds: 3600}
+              - configMap: {name: kube-root-ca.crt}
+              - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -536,8 +654,8 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       automountServiceAccountToken: false
-      # It may take five minutes to hand over what it leads.
-      terminationGracePeriodSeconds: 330
+      # For a scale-down; and a broker may take five minutes to hand over what it leads.
+      terminationGracePeriodSeconds: 7530
       # Nodes dial full names; a question that gets lost costs one second instead of five.
       dnsConfig:
         options: [{name: ndots, value: "2"}, {name: timeout, value: "1"}, {name: attempts, value: "3"}]
@@ -630,7 +748,7 @@ spec:
             - "--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
             - "--set=auto.create.topics.enable=false"
             - "--set=controller.listener.names=CONTROLLER"
-            - "--set=controller.quorum.voters=9000@millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,9001@millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,9002@millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"
+            - "--set=controller.quorum.bootstrap.servers=millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"
             - "--set=default.replication.factor=3"
             - "--set=initial.broker.registration.timeout.ms=2147483647"
             - "--set=inter.broker.listener.name=BROKERS"
@@ -667,17 +785,22 @@ spec:
             - {name: metrics, containerPort: 9404}
             - {name: brokers, containerPort: 9091}
             - {name: clients, containerPort: 9092}
+          lifecycle:
+            preStop:
+              exec: {command: [millrace, kubernetes, leave]}
           # /livez answers from the first moment, however long logs are recovered.
           startupProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 120
+            terminationGracePeriodSeconds: 330
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
+            terminationGracePeriodSeconds: 330
           # An election must not make a pod unready: Kubernetes evicts an unready pod by what the budget counted a moment before.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
@@ -694,10 +817,45 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/millrace}
             - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
+        - name: scale
+          image: "localhost/millrace:0.1.0"
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          command: [millrace, kubernetes, scale]
+          args:
+            - --pod=$(POD)
+            - --mark=/var/lib/millrace/scaled-down
+            - --throttle=50000000
+          env:
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+            - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
+            - {name: MILLRACE_CONTROLLERS, value: "millrace-controller-0.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-1.millrace-controller.$(NAMESPACE).svc.cluster.local:9093,millrace-controller-2.millrace-controller.$(NAMESPACE).svc.cluster.local:9093"}
+            - {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
+            - {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
+            - {name: MILLRACE_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/millrace/tls}
+            - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_TYPE, value: PEM}
+            - {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/millrace/tls/ca.crt}
+          resources:
+            limits:
+              cpu: 500m
+              memory: 512Mi
+            requests:
+              cpu: 10m
+              memory: 16Mi
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/millrace}
+            - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
         - name: tls
           secret: {secretName: "millrace-broker-tls"}
-        # For `locate` alone: what serves clients has no way to Kubernetes.
+        # For `locate` and `scale` alone: what serves clients has no way to Kubernetes.
         - name: account
           projected:
             sources:

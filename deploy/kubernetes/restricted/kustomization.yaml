@@ -3,7 +3,5 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../plain]
 patches:
-  - target: {kind: StatefulSet, name: millrace-controller}
-    patch: '[{"op": "remove", "path": "/spec/template/spec/initContainers"}]'
-  - target: {kind: StatefulSet, name: millrace-broker}
+  - target: {kind: StatefulSet}
     patch: '[{"op": "remove", "path": "/spec/template/spec/initContainers/0"}]'

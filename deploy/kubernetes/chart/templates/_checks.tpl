@@ -25,16 +25,14 @@
     {{- fail "external.host: all brokers would have one address; put {id} into it" }}
   {{- end }}
 {{- end }}
-{{- $running := dict }}
 {{- range list "controller" "broker" }}
-  {{- $found := lookup "apps/v1" "StatefulSet" $.Release.Namespace (print $.Release.Name "-" .) }}
-  {{- $_ := set $running . (dig "spec" "replicas" 0 $found | int) }}
-{{- end }}
-{{- if and $running.controller (ne $running.controller (int $values.controller.replicas)) }}
-  {{- fail (printf "controller.replicas: the quorum has %d voters, and keeps that number" $running.controller) }}
-{{- end }}
-{{- if gt $running.broker (int $values.broker.replicas) }}
-  {{- fail (printf "broker.replicas: %d run, and those that go would take their replicas along; if they hold none, `kubectl scale` first" $running.broker) }}
+  {{- $running := (lookup "apps/v1" "StatefulSet" $.Release.Namespace (print $.Release.Name "-" .)).spec | default dict }}
+  {{- $isAttended := dig "template" "spec" "containers" list $running | toJson | contains "\"name\":\"scale\"" }}
+  {{- $wanted := int (get $values .).replicas }}
+  {{- $now := int $running.replicas }}
+  {{- if and $now (not $isAttended) (or (lt $wanted $now) (and (eq . "controller") (ne $wanted $now))) }}
+    {{- fail (printf "%s.replicas: the %d that run are of a chart that cannot scale them; upgrade with that number first" . $now) }}
+  {{- end }}
 {{- end }}
 {{- end }}
 

@@ -8,10 +8,6 @@ BROKERS://{{ $host }}:9091,CLIENTS://{{ $host }}:9092
 {{- define "millrace.keys" -}}
 {{- $root := first . }}
 {{- $values := $root.Values }}
-{{- $voters := list }}
-{{- range $index, $address := splitList "," (include "millrace.controllers" $root) }}
-  {{- $voters = append $voters (printf "900%d@%s" $index $address) }}
-{{- end }}
 {{- $users := list "User:$(ADMIN)" }}
 {{- range list "broker" "controller" }}
   {{- $given := eq $values.tls.source "existing" | ternary (get $values.tls.existing .).subject "" }}
@@ -24,7 +20,6 @@ process.roles: {{ last . }}
 log.dirs: /var/lib/millrace/data
 metrics.listener: "[::]:9404"
 controller.listener.names: CONTROLLER
-controller.quorum.voters: {{ join "," $voters }}
 super.users: {{ uniq $users | join ";" | quote }}
 ssl.keystore.type: PEM
 ssl.keystore.location: /etc/millrace/tls
@@ -38,10 +33,13 @@ authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 {{- if eq (last .) "controller" }}
 node.id: 900$(ORDINAL)
 listeners: CONTROLLER://:9093
+# The voters come from `locate`. This is for a pod that returns on a new volume after a scale-down.
+controller.quorum.auto.join.enable: "true"
 listener.security.protocol.map: CONTROLLER:SSL
 {{- else }}
 {{- $protocols := print "CONTROLLER:SSL,BROKERS:SSL,CLIENTS:" $values.clients.protocol }}
 node.id: $(ORDINAL)
+controller.quorum.bootstrap.servers: {{ include "millrace.controllers" (list $root 3) }}
 inter.broker.listener.name: BROKERS
 ssl.client.auth: required
 sasl.enabled.mechanisms: SCRAM-SHA-512
@@ -90,6 +88,17 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
 {{- end }}
 
+{{/* How `millrace` reaches the cluster from inside of a pod. */}}
+{{- define "millrace.client" -}}
+- {name: MILLRACE_BOOTSTRAP, value: "{{ .Release.Name }}.$(NAMESPACE).svc.{{ .Values.clusterDomain }}:9091"}
+- {name: MILLRACE_CONTROLLERS, value: {{ include "millrace.controllers" (list . 1) | quote }}}
+- {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
+- {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
+- {name: MILLRACE_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/millrace/tls}
+- {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_TYPE, value: PEM}
+- {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/millrace/tls/ca.crt}
+{{- end }}
+
 {{- define "millrace.environment" -}}
 {{- $root := first . }}
 {{- $admin := include "millrace.adminSecret" $root | quote }}
@@ -101,13 +110,7 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
   value: SCRAM-SHA-512=[name="$(ADMIN)",password="$(ADMIN_PASSWORD)"]
 {{- end }}
 # So that `kubectl exec POD -- millrace …` needs no options.
-- {name: MILLRACE_BOOTSTRAP, value: "{{ $root.Release.Name }}.$(NAMESPACE).svc.{{ $root.Values.clusterDomain }}:9091"}
-- {name: MILLRACE_CONTROLLERS, value: {{ include "millrace.controllers" $root | quote }}}
-- {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
-- {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
-- {name: MILLRACE_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/millrace/tls}
-- {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_TYPE, value: PEM}
-- {name: MILLRACE_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/millrace/tls/ca.crt}
+{{ include "millrace.client" $root }}
 {{- with (get $root.Values (last .)).env }}
 {{ toYaml . }}
 {{- end }}

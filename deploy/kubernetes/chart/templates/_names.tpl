@@ -22,11 +22,25 @@ labels:
 {{ (first .).Release.Name }}-{{ last . }}.$(NAMESPACE).svc.{{ (first .).Values.clusterDomain }}
 {{- end }}
 
-{{/* host:port of every controller, separated by commas. */}}
-{{- define "millrace.controllers" -}}
-{{- range $index := until (int .Values.controller.replicas) -}}
-{{ if $index }},{{ end }}{{ $.Release.Name }}-controller-{{ $index }}.{{ include "millrace.domain" (list $ "controller") }}:9093
+{{/* host:port of a controller: (list $ ORDINAL). */}}
+{{- define "millrace.controller" -}}
+{{ (first .).Release.Name }}-controller-{{ last . }}.{{ include "millrace.domain" (list (first .) "controller") }}:9093
 {{- end }}
+
+{{/* Where to begin to ask for the quorum, separated by commas: (list $ AT LEAST). Every majority has one of them, and 3 or 5
+     replicas give the same, so that scaling between them replaces no pod. */}}
+{{- define "millrace.controllers" -}}
+{{- $root := first . }}
+{{- $replicas := int $root.Values.controller.replicas }}
+{{- range $ordinal := until (max (last .) (min 3 $replicas) (div $replicas 2 | add1) | int) -}}
+{{ if $ordinal }},{{ end }}{{ include "millrace.controller" (list $root $ordinal) }}
+{{- end }}
+{{- end }}
+
+{{/* How many brokers clients outside must reach: also those that are being drained, until the next upgrade. */}}
+{{- define "millrace.reachedBrokers" -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-broker") }}
+{{- max .Values.broker.replicas (dig "status" "replicas" 0 $running) }}
 {{- end }}
 
 {{/* The names in the certificate of a role, separated by commas. */}}
@@ -38,7 +52,7 @@ labels:
     {{- $names = append $names (print $root.Release.Name .) }}
   {{- end }}
   {{- if and $root.Values.external.type $root.Values.external.host }}
-    {{- range append (until (int $root.Values.broker.replicas)) "bootstrap" }}
+    {{- range append (until (include "millrace.reachedBrokers" $root | int)) "bootstrap" }}
       {{- $names = append $names (replace "{id}" (toString .) $root.Values.external.host) }}
     {{- end }}
   {{- end }}

@@ -3,7 +3,7 @@
 {{- $part := list $ $role }}
 {{- $own := get $.Values $role }}
 {{- $isBroker := eq $role "broker" }}
-{{- $locates := and $isBroker (include "millrace.locates" $) }}
+{{- $locates := or (not $isBroker) (include "millrace.locates" $) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -31,10 +31,8 @@ spec:
     spec:
       {{- include "millrace.pod" $part | nindent 6 }}
       automountServiceAccountToken: false
-      {{- if $isBroker }}
-      # It may take five minutes to hand over what it leads.
-      terminationGracePeriodSeconds: 330
-      {{- end }}
+      # For a scale-down; and a broker may take five minutes to hand over what it leads.
+      terminationGracePeriodSeconds: {{ $isBroker | ternary (add $.Values.scaleDown.drainSeconds 330) 300 }}
       # Nodes dial full names; a question that gets lost costs one second instead of five.
       dnsConfig:
         options: [{name: ndots, value: "2"}, {name: timeout, value: "1"}, {name: attempts, value: "3"}]
@@ -55,9 +53,7 @@ spec:
           whenUnsatisfiable: {{ $.Values.placement.whenZonesAreUneven }}
           labelSelector:
             {{- toYaml $fellows | nindent 12 }}
-      {{- if $locates }}
-      serviceAccountName: {{ $.Release.Name }}-broker
-      {{- end }}
+      serviceAccountName: {{ $.Release.Name }}-{{ $role }}
       {{- if or $locates $.Values.ownVolumes }}
       initContainers:
       {{- end }}
@@ -79,6 +75,9 @@ spec:
             - --pod=$(POD)
             # Not into an emptyDir: drains and the cluster autoscaler stop at pods that have one.
             - --to=/var/lib/millrace/located.properties
+            {{- if not $isBroker }}
+            - --voter=900{ordinal}@{{ include "millrace.controller" (list $ "{ordinal}") }}
+            {{- else }}
             {{- if $.Values.placement.rackFromZone }}
             - {{ print "--rack-label=" $.Values.placement.zoneLabel | quote }}
             {{- end }}
@@ -91,6 +90,7 @@ spec:
             {{- end }}
             {{- if include "millrace.certifiesAddresses" $ }}
             - --certified-by={{ include "millrace.tlsSecret" $part }}
+            {{- end }}
             {{- end }}
           env:
             {{- include "millrace.identity" $part | nindent 12 }}
@@ -123,17 +123,22 @@ spec:
             {{- else }}
             - {name: controller, containerPort: 9093}
             {{- end }}
+          lifecycle:
+            preStop:
+              exec: {command: [millrace, kubernetes, leave]}
           # /livez answers from the first moment, however long logs are recovered.
           startupProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 120
+            terminationGracePeriodSeconds: {{ $isBroker | ternary 330 30 }}
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
+            terminationGracePeriodSeconds: {{ $isBroker | ternary 330 30 }}
           # An election must not make a pod unready: Kubernetes evicts an unready pod by what the budget counted a moment before.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
@@ -145,18 +150,37 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/millrace}
             - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
+        - name: scale
+          {{- include "millrace.container" $ | nindent 10 }}
+          command: [millrace, kubernetes, scale]
+          args:
+            - --pod=$(POD)
+            - --mark=/var/lib/millrace/scaled-down
+            {{- if $isBroker }}
+            - --throttle={{ int64 $.Values.scaleDown.throttle }}
+            {{- else }}
+            - --controller=900$(ORDINAL)
+            - --controllers=$(MILLRACE_CONTROLLERS),{{ include "millrace.controller" (list $ "$(ORDINAL)") }}
+            {{- end }}
+          env:
+            {{- include "millrace.identity" $part | nindent 12 }}
+            {{- include "millrace.client" $ | nindent 12 }}
+          resources:
+            {{- toYaml $.Values.scaleDown.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/millrace}
+            - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
         - name: tls
           secret: {secretName: {{ include "millrace.tlsSecret" $part | quote }}}
-        {{- if $locates }}
-        # For `locate` alone: what serves clients has no way to Kubernetes.
+        # For `locate` and `scale` alone: what serves clients has no way to Kubernetes.
         - name: account
           projected:
             sources:
               - serviceAccountToken: {path: token, expirationSeconds: 3600}
               - configMap: {name: kube-root-ca.crt}
               - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
-        {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

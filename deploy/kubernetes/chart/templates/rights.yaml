@@ -1,8 +1,7 @@
-{{/* What `millrace kubernetes locate` and `millrace kubernetes secrets` may ask of Kubernetes: no more than the values need. */}}
+{{/* What `millrace kubernetes locate`, `scale` and `secrets` may ask of Kubernetes: no more than the values need. */}}
 {{- $certifies := include "millrace.certifiesAddresses" . }}
 {{- $findsMachines := and (eq .Values.external.type "NodePort") (not .Values.external.host) }}
-{{- $readsNodes := dict }}
-{{- if include "millrace.locates" . }}{{ $_ := set $readsNodes "broker" (or .Values.placement.rackFromZone $findsMachines) }}{{ end }}
+{{- $readsNodes := dict "controller" false "broker" (or .Values.placement.rackFromZone $findsMachines) }}
 {{- if include "millrace.keepsSecrets" . }}{{ $_ := set $readsNodes "secrets" (and $certifies $findsMachines) }}{{ end }}
 {{- range $who, $reads := $readsNodes }}
 {{- $name := print $.Release.Name "-" $who }}
@@ -21,6 +20,9 @@ rules:
   {{- if $reads }}
   - {apiGroups: [""], resources: [pods], verbs: [get]}
   {{- end }}
+  {{- if ne $who "secrets" }}
+  - {apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [{{ $name }}]}
+  {{- end }}
   {{- if eq $who "secrets" }}
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
   - apiGroups: [""]
@@ -33,7 +35,7 @@ rules:
   {{- if $certifies }}
   - {apiGroups: [""], resources: [services], verbs: [list]}
   {{- end }}
-  {{- else if $.Values.external.type }}
+  {{- else if and (eq $who "broker") $.Values.external.type }}
   - {apiGroups: [""], resources: [services], verbs: [get]}
   {{- if $certifies }}
   - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [{{ $name }}-tls]}

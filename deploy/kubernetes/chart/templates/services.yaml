@@ -30,7 +30,7 @@ spec:
     - {name: tcp-clients, port: 9092}
 {{- $external := .Values.external }}
 {{- if $external.type }}
-{{- range $place, $id := prepend (until (int .Values.broker.replicas)) "bootstrap" }}
+{{- range $place, $id := prepend (until (include "millrace.reachedBrokers" . | int)) "bootstrap" }}
 ---
 apiVersion: v1
 kind: Service
