@@ -91,7 +91,28 @@ fn configurations(values: &Value) -> Vec<NodeConfig> {
     let told = |set: &Value| {
         let arguments = set["spec"]["template"]["spec"]["containers"][0]["args"].as_array();
         let sets: Vec<_> = arguments.unwrap().iter().filter_map(pair).collect();
-        NodeConfig::resolve(None, &[], &sets).unwrap()
+        // What `locate` writes.
+        let before = set["spec"]["template"]["spec"]["initContainers"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        let mut arguments = before
+            .filter_map(|container| container["args"].as_array())
+            .flatten();
+        let located = arguments
+            .find_map(|argument| argument.as_str()?.strip_prefix("--voter="))
+            .map(|voter| {
+                let entry = |n: u64| {
+                    voter
+                        .replace("{ordinal}", &n.to_string())
+                        .replace("$(NAMESPACE)", "shop")
+                };
+                let voters: Vec<_> = (0..set["spec"]["replicas"].as_u64().unwrap())
+                    .map(entry)
+                    .collect();
+                format!("controller.quorum.voters={}", voters.join(","))
+            });
+        NodeConfig::resolve(located.as_deref(), &[], &sets).unwrap()
     };
     let all = objects(&rendered(values).unwrap()).unwrap();
     all.iter()
@@ -113,7 +134,7 @@ fn nodes_take_what_every_variant_tells_them() {
             (config.node_id().0, voters as u64)
         };
         let known: Vec<_> = configurations(&values).into_iter().map(known).collect();
-        assert_eq!(known, [(0, voters), (9000, voters)]);
+        assert_eq!(known, [(0, 3), (9000, voters)]);
     }
 }
 
@@ -223,4 +244,25 @@ fn brokers_start_again_when_their_outside_addresses_change() {
         before,
         brokers(json!({ "type": "NodePort", "firstNodePort": 31000 }))
     );
+}
+
+#[test]
+fn scaling_between_three_and_five_replaces_no_pod_and_no_node_gets_a_token() {
+    let pods = |replicas: u32| {
+        let values = json!({ "controller": { "replicas": replicas }, "broker": { "replicas": replicas } });
+        let all = objects(&rendered(&values).unwrap()).unwrap().into_iter();
+        let sets = all.filter(|object| object["kind"] == "StatefulSet");
+        sets.map(|set| set["spec"]["template"].clone())
+            .collect::<Vec<_>>()
+    };
+    let three = pods(3);
+    assert_eq!(three, pods(5));
+    for pod in three {
+        assert_eq!(pod["spec"]["automountServiceAccountToken"], false);
+        assert!(
+            !pod["spec"]["containers"][0]["volumeMounts"]
+                .to_string()
+                .contains("account")
+        );
+    }
 }

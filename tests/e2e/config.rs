@@ -62,10 +62,7 @@ fn a_key_that_promises_a_protection_not_given_is_refused() {
         &["create.topic.policy.class.name=org.Any"],
         &["create.topic.policy.class.name", "org.Any"],
     );
-    refused(
-        &["follower.replication.throttled.rate=5"],
-        &["follower.replication.throttled.rate", "5"],
-    );
+    refused(&["cordoned.log.dirs=/data"], &["cordoned.log.dirs", "/data"]);
 }
 
 #[test]

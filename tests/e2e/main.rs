@@ -14,6 +14,7 @@ mod groups;
 mod image;
 mod kills;
 mod logins;
+mod membership;
 mod metrics;
 mod pods;
 mod positions;

@@ -14,9 +14,14 @@ const LIMIT: Duration = Duration::from_secs(60);
 
 /// One controller and two brokers from `port` on, in `dir`, with a log called `name`.
 fn up(dir: &Path, port: u16, name: &str) -> Process {
+    up_with(dir, port, name, "--controllers 1 --brokers 2")
+}
+
+fn up_with(dir: &Path, port: u16, name: &str, nodes: &str) -> Process {
     let mut command = Command::new(binary("millrace").unwrap());
     command
-        .args(["up", "--json", "--controllers", "1", "--brokers", "2"])
+        .args(["up", "--json"])
+        .args(nodes.split(' '))
         .args(["--port", &port.to_string(), "--dir"])
         .arg(dir.join("cluster"))
         .args(["--set", "broker.session.timeout.ms=4000"]);
@@ -93,4 +98,50 @@ fn brokers_end_in_order_soon_after_a_command_that_was_killed() {
     );
     assert_eq!(String::from_utf8_lossy(&read.stdout), "100\n", "{read:?}");
     assert!(second.terminate(LIMIT).unwrap().success());
+}
+
+#[test]
+fn the_same_data_is_started_with_more_and_with_fewer_nodes() {
+    let (dir, port) = (tempfile::tempdir().unwrap(), ports::row(16).unwrap());
+    let operator = dir.path().join("cluster/certificates/operator/client.properties");
+    let steps = [
+        (
+            1,
+            1,
+            "millrace topic create orders --partitions 4 && seq 100 | millrace produce orders",
+        ),
+        (3, 2, "millrace partition balance --execute"),
+        (5, 2, "millrace broker drain 2"),
+        (3, 1, "true"),
+        (1, 1, "true"),
+        (3, 1, "true"),
+    ];
+    for (turn, (controllers, brokers, line)) in steps.into_iter().enumerate() {
+        let (name, nodes) = (
+            turn.to_string(),
+            format!("--secure --controllers {controllers} --brokers {brokers}"),
+        );
+        let mut cluster = up_with(dir.path(), port, &name, &nodes);
+        assert_eq!(serving(dir.path(), &name).len(), controllers + brokers);
+        let run = |line: &str| {
+            let done = shell(
+                port,
+                &format!("export MILLRACE_COMMAND_CONFIG={}; {line}", operator.display()),
+            );
+            ensure!(done.status.success(), "{done:?}");
+            Ok(String::from_utf8(done.stdout)?)
+        };
+        let status = wait::until("all is well", LIMIT, || run("millrace status --check --json")).unwrap();
+        let status: serde_json::Value = status.parse().unwrap();
+        assert_eq!(
+            status["quorum"]["controllers"].as_array().unwrap().len(),
+            controllers
+        );
+        run(line).unwrap();
+        assert_eq!(
+            run("millrace consume orders --from-beginning --exit-at-end | wc -l").unwrap(),
+            "100\n"
+        );
+        assert!(cluster.terminate(LIMIT).unwrap().success());
+    }
 }

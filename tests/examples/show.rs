@@ -9,6 +9,7 @@
 //! cargo show hosts                     three replicas under load while disks, descriptors and brokers end; needs root
 //! cargo show network                   six machines by TLS, certificates exchanged, clients served and refused; needs root
 //! cargo show kubernetes                StatefulSets under load while pods, volumes and machines go; needs a cluster to spare
+//! cargo show membership                controllers and brokers come and go under load; its last rows need such a cluster too
 //! cargo show mutants                   every planted fault, with its judge
 //! cargo show sim --minutes N           the hunt lasts so long; under ten minutes it does not hold
 //! ```
@@ -17,7 +18,7 @@
 use std::process::ExitCode;
 
 use tests::enclosure;
-use tests::show::{Board, access, hosts, kubernetes, mutants, network, path, sim, whole};
+use tests::show::{Board, access, hosts, kubernetes, membership, mutants, network, path, sim, whole};
 
 fn main() -> ExitCode {
     let mut words = std::env::args().skip(1);
@@ -47,6 +48,7 @@ fn main() -> ExitCode {
         ("access", None) => access::show(&mut board),
         ("hosts", None) => hosts::show(&mut board),
         ("kubernetes", None) => kubernetes::show(&mut board),
+        ("membership", None) => membership::show(&mut board),
         ("network", None) => network::show(&mut board),
         ("mutants", None) => mutants::rows(&mut board, mutants::ALL),
         ("path", Some(mutant)) => path::mutants::one(&mut board, &mutant),
@@ -74,7 +76,7 @@ fn enclosed(name: &str) -> ExitCode {
 
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
-    eprintln!("cargo show access|hosts|kubernetes|network [--only PREFIX]…");
+    eprintln!("cargo show access|hosts|kubernetes|membership|network [--only PREFIX]…");
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show sim [--only PREFIX]… [--minutes N]");
     ExitCode::from(2)

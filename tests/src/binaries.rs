@@ -33,6 +33,7 @@ const MUTATED: &[&str] = &[
     "--test=it",
     "--test=power_loss",
     "--test=laws",
+    "--test=turmoil",
 ];
 
 /// A folder with the programs of a build with planted faults, each chosen at run time with `MILLRACE_MUTANT`. They are

@@ -30,6 +30,18 @@ pub fn run(mut command: Command, input: &[u8]) -> Result<Vec<u8>> {
     Ok(output.stdout)
 }
 
+/// The operator's command with the words of a line.
+pub fn millrace_command(bootstrap: &str, line: &str) -> Result<Command> {
+    let mut command = Command::new(crate::binaries::binary("millrace")?);
+    command.args(line.split(' ')).env("MILLRACE_BOOTSTRAP", bootstrap);
+    Ok(command)
+}
+
+/// What that prints.
+pub fn millrace(bootstrap: &str, line: &str) -> Result<String> {
+    Ok(String::from_utf8(run(millrace_command(bootstrap, line)?, &[])?)?)
+}
+
 /// kcat as it comes in by `access`, at most for a minute.
 pub fn kcat(access: &Access) -> Command {
     let mut command = Command::new("timeout");

@@ -61,6 +61,10 @@ const TOOLS: &[(&str, &str)] = &[
         "kafka-metadata-quorum",
         "org.apache.kafka.tools.MetadataQuorumCommand",
     ),
+    (
+        "kafka-reassign-partitions",
+        "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+    ),
     ("kafka-log-dirs", "org.apache.kafka.tools.LogDirsCommand"),
     (
         "kafka-delete-records",

@@ -102,6 +102,10 @@ marks! {
     DirectoryFailed = "directory_failed",
     /// No broker of several was running, the last one having ended by itself.
     AllStopped = "all_stopped",
+    /// A reassignment ended with new replicas.
+    Reassigned = "reassigned",
+    /// One that was in progress was cancelled.
+    ReassignmentCancelled = "reassignment_cancelled",
 }
 
 /// How often each was reached.

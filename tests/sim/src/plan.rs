@@ -60,6 +60,8 @@ pub enum FaultKind {
     BrokenDisk,
     /// All brokers are stopped in order at the same moment.
     StopAll,
+    /// Partitions get other replicas; some of those that are still moving later are called back, or sent elsewhere.
+    Reassign,
 }
 
 impl FaultKind {
@@ -89,6 +91,7 @@ impl FaultKind {
         Self::CrampedDisk,
         Self::BrokenDisk,
         Self::StopAll,
+        Self::Reassign,
     ];
 
     /// Whether it is the wish of an operator; which of these there are is drawn by themselves.
@@ -105,6 +108,7 @@ impl FaultKind {
             Self::CrampedDisk => Some(Extra::CrampedDisks),
             Self::BrokenDisk => Some(Extra::Directories),
             Self::StopAll => Some(Extra::StopAll),
+            Self::Reassign => Some(Extra::Reassign),
             _ => None,
         }
     }
@@ -137,6 +141,7 @@ impl FaultKind {
             Self::CrampedDisk => "cramped-disk",
             Self::BrokenDisk => "broken-disk",
             Self::StopAll => "stop-all",
+            Self::Reassign => "reassign",
         }
     }
 
@@ -187,6 +192,8 @@ pub enum Extra {
     Directories,
     /// All brokers stopped at the same moment.
     StopAll,
+    /// Partitions that get other replicas.
+    Reassign,
 }
 
 impl Extra {
@@ -199,6 +206,7 @@ impl Extra {
         Self::CrampedDisks,
         Self::Directories,
         Self::StopAll,
+        Self::Reassign,
     ];
 
     /// The name on the command line.
@@ -212,6 +220,7 @@ impl Extra {
             Self::CrampedDisks => "cramped-disks",
             Self::Directories => "directories",
             Self::StopAll => "stop-all",
+            Self::Reassign => "reassign",
         }
     }
 
@@ -413,11 +422,16 @@ impl Plan {
                 continue;
             }
             let latest = u64::try_from(self.safety.as_millis()).expect("short");
+            // Where nothing else is wrong a move is over within milliseconds.
+            let (shortest, longest) = match kind == FaultKind::Reassign && chance.per_mille(500) {
+                true => (5, 40),
+                false => (50, 6_000),
+            };
             for _ in 0..chance.between(1, 2) {
                 self.faults.push(Fault {
                     kind,
                     at: Duration::from_millis(chance.between(2_000, latest)),
-                    lasts: Duration::from_millis(chance.between(50, 6_000)),
+                    lasts: Duration::from_millis(chance.between(shortest, longest)),
                     dice: chance.bits(),
                 });
             }

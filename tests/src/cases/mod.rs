@@ -11,12 +11,14 @@ pub mod elections;
 pub mod fetch;
 pub mod frames;
 pub mod groups;
+pub mod moves;
 pub mod names;
 pub mod positions;
 pub mod produce;
 pub mod quorum;
 pub mod replicas;
 pub mod rolls;
+pub mod voters;
 
 use anyhow::{Result, ensure};
 
@@ -25,6 +27,16 @@ fn expect(what: &str, got: i16, allowed: &[i16]) -> Result<()> {
     ensure!(
         allowed.contains(&got),
         "{what}: error {got} instead of {allowed:?}"
+    );
+    Ok(())
+}
+
+/// Fails unless something has failed with these words.
+fn expect_refused(outcome: Result<String>, words: &str) -> Result<()> {
+    let said = format!("{outcome:?}");
+    ensure!(
+        outcome.is_err() && said.contains(words),
+        "not refused with {words:?}: {said}"
     );
     Ok(())
 }

@@ -373,6 +373,28 @@ impl Cluster {
         Ok(())
     }
 
+    /// From its next start on, `id` has these keys; one with an empty value is left out.
+    pub fn configure(&self, id: NodeId, keys: &[(&str, &str)]) -> Result<()> {
+        let path = self.configuration(id)?;
+        let text = std::fs::read_to_string(&path)?;
+        let kept = text.lines().filter_map(|line| line.split_once('='));
+        let kept = kept.filter(|(key, _)| !keys.iter().any(|(changed, _)| changed == key));
+        let all = kept.chain(keys.iter().copied().filter(|(_, value)| !value.is_empty()));
+        let lines: Vec<String> = all.map(|(key, value)| format!("{key}={value}\n")).collect();
+        Ok(std::fs::write(path, lines.concat())?)
+    }
+
+    /// The file that `id` is started with.
+    pub fn configuration(&self, id: NodeId) -> Result<PathBuf> {
+        Ok(self.node(id)?.properties.clone())
+    }
+
+    /// From its next start on, `id` is the program of this workspace.
+    pub fn upgrade(&mut self, id: NodeId) -> Result<()> {
+        self.node_mut(id)?.program = Cluster::builder().program(id)?;
+        Ok(())
+    }
+
     /// Starts `id` again if it has ended by itself, as a service manager does. How it had ended.
     pub fn revive(&mut self, id: NodeId) -> Result<Option<ExitStatus>> {
         let ended = self.running_mut(id)?.ended();

@@ -68,7 +68,8 @@ pub struct Node {
     pub before: Vec<String>,
     /// The process, while it runs.
     pub process: Option<Process>,
-    properties: PathBuf,
+    /// Its configuration.
+    pub properties: PathBuf,
     environment: Vec<(String, String)>,
 }
 

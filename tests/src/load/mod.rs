@@ -4,6 +4,7 @@ pub mod gaps;
 pub mod java;
 pub mod perf;
 pub mod read;
+pub mod trial;
 pub mod write;
 
 pub use gaps::Acknowledgements;

@@ -7,6 +7,7 @@
 pub mod access;
 pub mod hosts;
 pub mod kubernetes;
+pub mod membership;
 pub mod mutants;
 pub mod network;
 pub mod path;

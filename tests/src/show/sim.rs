@@ -131,7 +131,7 @@ fn hunted(minutes: u64) -> Result<String> {
 /// The stage of `.ci/run`, and the tests that hold the corpus, in the build that CI makes.
 fn as_in_ci() -> Result<String> {
     let script = std::fs::read_to_string(workspace().join(".ci/run"))?;
-    let stage = format!("debug/sim\" --seeds {CI_SEEDS} --jobs {CORES}");
+    let stage = format!("examples/sim\" --seeds {CI_SEEDS} --jobs {CORES}");
     ensure!(
         script.contains(&stage),
         "`.ci/run` does not run {CI_SEEDS} fresh seeds"
@@ -172,7 +172,7 @@ fn as_in_ci() -> Result<String> {
 }
 
 /// What a cargo command prints; one that fails fails the row.
-fn cargo(arguments: &[&str]) -> Result<String> {
+pub(super) fn cargo(arguments: &[&str]) -> Result<String> {
     let mut command = Command::new(env!("CARGO"));
     let output = command.current_dir(workspace()).args(arguments).output()?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -184,7 +184,7 @@ fn cargo(arguments: &[&str]) -> Result<String> {
     Ok(text)
 }
 
-fn no_failure(found: &Hunt) -> Result<()> {
+pub(super) fn no_failure(found: &Hunt) -> Result<()> {
     let Some((seed, outcome)) = &found.failure else {
         return Ok(());
     };

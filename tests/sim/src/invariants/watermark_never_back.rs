@@ -1,4 +1,4 @@
-//! The watermark of a replica never moves back, except where its log was cut below it.
+//! The watermark of a replica never moves back, except where its log was cut below it, or went to other brokers and came back.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,13 @@ impl Invariant for WatermarkNeverBack {
                 Some(before) if *to < before => Err(format!("{by:?} {partition}: from {before} to {to}")),
                 _ => Ok(()),
             },
-            Fact::Truncated { by, partition, to } => {
+            Fact::Truncated { by, partition, to }
+            | Fact::Opened {
+                by,
+                partition,
+                log_end: to,
+                ..
+            } => {
                 if let Some(held) = self.0.get_mut(&(*by, *partition)) {
                     *held = (*held).min(*to);
                 }

@@ -128,7 +128,7 @@ impl World {
                 let Some(leader) = state.leader else {
                     return Some(format!("{name} has no leader: {state:?}"));
                 };
-                if state.in_sync.len() != state.replicas.len() {
+                if state.in_sync.len() != state.replicas.len() || state.is_reassigning() {
                     return Some(format!("{name} has too few in sync: {state:?}"));
                 }
                 if let Some(lag) = self.lag(partition, leader, &state.replicas) {

@@ -7,7 +7,7 @@ use controller_core::command::{Command, DeleteTopics, TopicRef};
 use host::SimDisk;
 use metadata::dump::dump;
 use metadata::ids::BrokerId;
-use metadata::image::Image;
+use metadata::image::{Image, Partition};
 
 use crate::fact::Fact;
 use crate::marks::Mark;
@@ -103,6 +103,7 @@ impl World {
             FaultKind::CrampedDisk => self.cramp(broker, fault),
             FaultKind::BrokenDisk => self.break_disk(broker, fault),
             FaultKind::StopAll => Some(self.stop_all(fault)),
+            FaultKind::Reassign => self.reassign(fault.dice, |_| true),
         }
     }
 
@@ -153,6 +154,11 @@ impl World {
                 self.disk_of(broker, fault).set_capacity(None);
             }
             FaultKind::CrampedDisk | FaultKind::BrokenDisk => self.mend_disk(broker, fault),
+            FaultKind::Reassign if !self.healed => {
+                if let Some(what) = self.reassign(!fault.dice, Partition::is_reassigning) {
+                    self.tell(what);
+                }
+            }
             _ => return,
         }
         self.tell(format!("fault {place} is over"));
@@ -497,6 +503,15 @@ impl World {
                     .topics
                     .get(&topic.id)
                     .and_then(|topic| topic.partitions.get(index));
+                if let Some(new) = was
+                    .and_then(|was| was.adding.first())
+                    .filter(|_| !state.is_reassigning())
+                {
+                    self.marks.reached(match state.replicas.contains(new) {
+                        true => Mark::Reassigned,
+                        false => Mark::ReassignmentCancelled,
+                    });
+                }
                 if let (Some(was), Some(leader)) = (was, state.leader)
                     && was.eligible.contains(&leader)
                 {

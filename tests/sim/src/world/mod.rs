@@ -7,6 +7,7 @@ mod disks;
 mod ending;
 mod faulting;
 mod outputs;
+mod reassigning;
 mod rot;
 mod stopping;
 

@@ -6,14 +6,12 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::site::LIMIT;
 use crate::access::{Access, Login};
-use crate::load::write::Record;
-use crate::load::{Load, Plan, read_all};
-use crate::oracle::{History, Reader, check};
+use crate::load::{Load, Plan, trial};
 use crate::{told, wait, watch};
 
 /// The first argument that asks for it.
@@ -33,7 +31,8 @@ pub fn run(words: &[String]) -> ExitCode {
         ["stay"] => loop {
             std::thread::park();
         },
-        ["load", bootstrap, topic] => load(bootstrap, topic),
+        ["load", bootstrap, topic] => load(bootstrap, topic, PARTITIONS),
+        ["wide", bootstrap, topic] => load(bootstrap, topic, 300),
         ["ballast", bootstrap, topic] => ballast(bootstrap, topic),
         ["kill", namespace, ref others @ ..] => kill(namespace, others),
         _ => Err(anyhow::anyhow!("{words:?} is nothing that runs in a pod")),
@@ -43,19 +42,21 @@ pub fn run(words: &[String]) -> ExitCode {
     code
 }
 
-/// A new topic, and the plan of a client that was told nothing but to be idempotent and how to log in.
-fn begin(bootstrap: &str, topic: &str) -> Result<(Access, Plan)> {
+/// As the admin.
+fn access(bootstrap: &str) -> Result<Access> {
     let file = |name: &str| Path::new(LOGIN).join(name);
-    let access = Access::by_tls(bootstrap, &file("ca.crt")).logging_in(&Login::Password {
-        mechanism: "SCRAM-SHA-512",
-        user: fs::read_to_string(file("username"))?,
-        password: fs::read_to_string(file("password"))?,
-    });
-    told::create(&access, topic, PARTITIONS)?;
-    let plan = Plan::new(bootstrap, topic, PARTITIONS)
-        .with_defaults()
-        .by(&access);
-    Ok((access, plan))
+    Ok(
+        Access::by_tls(bootstrap, &file("ca.crt")).logging_in(&Login::Password {
+            mechanism: "SCRAM-SHA-512",
+            user: fs::read_to_string(file("username"))?,
+            password: fs::read_to_string(file("password"))?,
+        }),
+    )
+}
+
+/// Writes throughout a drill.
+fn load(bootstrap: &str, topic: &str, partitions: i32) -> Result<String> {
+    trial::during(&access(bootstrap)?, topic, partitions, during_the_drill)
 }
 
 /// The drill is over when the input ends.
@@ -65,59 +66,23 @@ fn during_the_drill() -> Result<()> {
     Ok(())
 }
 
-/// Writes throughout a drill.
-fn load(bootstrap: &str, topic: &str) -> Result<String> {
-    let (access, plan) = begin(bootstrap, topic)?;
-    let load = Load::start(Plan {
-        records_per_second: 500,
-        ..plan
-    })?;
-    load.wait_for_more(500, LIMIT)?;
-    let from = Instant::now();
-    during_the_drill()?;
-    let to = Instant::now();
-    wait::until_equal("partitions that take writes", LIMIT, PARTITIONS as usize, || {
-        Ok(load.acknowledgements().partitions_since(to))
-    })?;
-    let record = load.finish()?;
-    let gap = record.acknowledgements.longest_gap(from, to).as_secs_f64();
-    Ok(format!(
-        "{}, longest gap {gap:.2} s",
-        judged(&access, topic, record)?
-    ))
-}
-
 /// Writes half a gigabyte before a drill, so that a broker on an empty volume has something to copy.
 fn ballast(bootstrap: &str, topic: &str) -> Result<String> {
-    let (access, plan) = begin(bootstrap, topic)?;
+    let access = access(bootstrap)?;
+    told::create(&access, topic, PARTITIONS)?;
     let load = Load::start(Plan {
         records_per_second: 400,
         payload_bytes: 100_000,
-        ..plan
+        ..Plan::new(bootstrap, topic, PARTITIONS)
+            .with_defaults()
+            .by(&access)
     })?;
     load.wait_for_more(5_000, LIMIT)?;
     let record = load.finish()?;
     during_the_drill()?;
     Ok(format!(
         "ballast of 100 kB each: {}",
-        judged(&access, topic, record)?
-    ))
-}
-
-fn judged(access: &Access, topic: &str, record: Record) -> Result<String> {
-    if let Some(first) = record.errors.first() {
-        bail!("{} errors at the client, first: {first}", record.errors.len());
-    }
-    let verdict = check(&History {
-        sends: record.sends,
-        reads: read_all(access.clone(), topic, PARTITIONS, Reader(1), LIMIT)?,
-        complete: [Reader(1)].into(),
-        ..History::default()
-    });
-    ensure!(verdict.holds() && verdict.unknown == 0, "{verdict}");
-    Ok(format!(
-        "{} acknowledged, all there once and in order, no error",
-        verdict.acknowledged
+        trial::judged(&access, topic, PARTITIONS, record)?
     ))
 }
 
@@ -125,7 +90,9 @@ fn judged(access: &Access, topic: &str, record: Record) -> Result<String> {
 fn kill(namespace: &str, others: &[&str]) -> Result<String> {
     let found = fs::read_dir("/proc")?.flatten().find_map(|entry| {
         let line = fs::read_to_string(entry.path().join("cmdline")).ok()?;
-        let is_it = line.starts_with("millrace-controller\0") && line.contains(&format!(".{namespace}.svc."));
+        let variables = fs::read_to_string(entry.path().join("environ")).ok()?;
+        let is_it =
+            line.starts_with("millrace-controller\0") && variables.contains(&format!(".{namespace}.svc."));
         Pid::from_raw(entry.file_name().to_str()?.parse().ok()?).filter(|_| is_it)
     });
     let is_active = |host: &&str| {

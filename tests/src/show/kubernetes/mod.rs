@@ -2,12 +2,13 @@
 //! power, so the cluster must be one to spare, of three machines or more. `tests/README.md` lists what it must be told.
 //!
 //! `site` is that cluster, `release` one Millrace in it, `trial` the load and its verdict, `in_pod` what of this program runs
-//! inside. `drills`, `losses` and `variants` are the rows.
+//! inside. `drills`, `losses`, `scaling` and `variants` are the rows.
 
 mod drills;
 pub mod in_pod;
 mod losses;
 mod release;
+mod scaling;
 mod site;
 mod trial;
 mod variants;
@@ -58,7 +59,7 @@ pub fn show(board: &mut Board) {
         return;
     };
     if (board.wants("first record") || DRILLS.iter().any(|(what, _)| board.wants(what)))
-        && let Some(release) = board.basis("first record", || Release::by_the_manual(&site))
+        && let Some(release) = board.basis("first record", || Release::by_the_manual(&site, 3))
     {
         for (what, drill) in DRILLS {
             board.row(what, || drill(&release));
@@ -67,4 +68,26 @@ pub fn show(board: &mut Board) {
     for (what, variant) in VARIANTS {
         board.row(what, || variant(&site));
     }
+}
+
+/// The rows of `cargo show membership` that need Kubernetes, with five machines.
+pub fn membership(board: &mut Board) {
+    if !board.wants_some_of("kubernetes") {
+        return;
+    }
+    let Some(site) = board.basis("kubernetes: image", Site::prepare) else {
+        return;
+    };
+    if board.wants_some_of("kubernetes: kubectl")
+        && let Some(release) = board.basis("kubernetes: one controller", || Release::by_the_manual(&site, 1))
+    {
+        board.row("kubernetes: kubectl, controllers", || {
+            scaling::controllers(&release)
+        });
+        board.row("kubernetes: kubectl, brokers", || scaling::brokers(&release));
+        board.row("kubernetes: kubectl, too few brokers", || {
+            scaling::too_few(&release)
+        });
+    }
+    board.row("kubernetes: helm", || variants::scaled(&site));
 }

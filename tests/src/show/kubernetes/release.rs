@@ -14,7 +14,7 @@ const NAME: &str = "millrace-show";
 /// The words for `kubectl` that select controllers and brokers.
 pub const NODES: &str = "pods -l apps.kubernetes.io/pod-index";
 
-/// Three controllers and three brokers.
+/// Three brokers and their controllers.
 pub struct Release {
     /// Where they are.
     pub home: Namespace,
@@ -67,6 +67,24 @@ pub fn pods(namespace: &Namespace, what: &str) -> Result<Vec<Pod>> {
         .collect())
 }
 
+/// The pods of the nodes, if they are as many as are wanted, and ready.
+pub fn all_ready(home: &Namespace) -> Result<Vec<Pod>> {
+    let wanted = home.kubectl("get statefulsets -o jsonpath={.items[*].spec.replicas}")?;
+    let wanted: usize = wanted.split(' ').map(str::parse::<usize>).sum::<Result<_, _>>()?;
+    let all = pods(home, NODES)?;
+    let late: Vec<_> = all
+        .iter()
+        .filter(|pod| !pod.is_ready)
+        .map(|pod| &pod.name)
+        .collect();
+    ensure!(
+        all.len() == wanted && late.is_empty(),
+        "of {} not {late:?}",
+        all.len()
+    );
+    Ok(all)
+}
+
 /// The manual's commands from an install to a record that is acknowledged.
 pub fn first_record(home: &Namespace) -> Result<()> {
     home.kubectl("rollout status statefulset/millrace-broker --timeout=240s")?;
@@ -77,8 +95,8 @@ pub fn first_record(home: &Namespace) -> Result<()> {
 
 impl Release {
     /// From nothing to the first acknowledged record.
-    pub fn by_the_manual(site: &Site) -> Result<(Release, String)> {
-        let overlay = overlay(site)?;
+    pub fn by_the_manual(site: &Site, controllers: u32) -> Result<(Release, String)> {
+        let overlay = overlay(site, controllers)?;
         let (clients, began) = (Namespace::create(&format!("{NAME}-clients"))?, Instant::now());
         let release = Release {
             home: Namespace::create(NAME)?,
@@ -162,13 +180,7 @@ impl Release {
     /// own word.
     pub fn settled(&self) -> Result<Vec<Pod>> {
         until("all pods are ready", || {
-            let all = pods(&self.home, NODES)?;
-            let late: Vec<_> = all
-                .iter()
-                .filter(|pod| !pod.is_ready)
-                .map(|pod| &pod.name)
-                .collect();
-            ensure!(all.len() == 6 && late.is_empty(), "of {} not {late:?}", all.len());
+            let all = all_ready(&self.home)?;
             all.iter().try_for_each(|pod| self.ask(pod, "readyz").map(drop))?;
             Ok(all)
         })
@@ -232,7 +244,7 @@ impl Drop for Release {
 }
 
 /// The plain manifests with the show's image, and with names that take nothing from a Millrace that is there.
-fn overlay(site: &Site) -> Result<tempfile::TempDir> {
+fn overlay(site: &Site, controllers: u32) -> Result<tempfile::TempDir> {
     let folder = tempfile::tempdir()?;
     fs::write(
         folder.path().join("plain.yaml"),
@@ -243,6 +255,7 @@ fn overlay(site: &Site) -> Result<tempfile::TempDir> {
     let kustomization = json!({
         "resources": ["plain.yaml"],
         "namespace": NAME,
+        "replicas": [{ "name": "millrace-controller", "count": controllers }],
         "images": [{ "name": "localhost/millrace", "newName": repository, "newTag": tag }],
         "patches": [{ "target": { "kind": "ClusterRole.*" }, "patch": rename.to_string() }],
     });

@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use super::release::{NODES, first_record, pods};
+use super::scaling::until_it_has;
 use super::site::{Namespace, Site, is_kept, until};
 use crate::access::{Access, Login};
 use crate::certificates::Authority;
@@ -163,4 +164,34 @@ pub fn given_secrets(site: &Site) -> Result<String> {
         "something keeps Secrets"
     );
     Ok(format!("{first}; the given user logs in"))
+}
+
+/// By the values of the chart, from one node of each kind and back.
+pub fn scaled(site: &Site) -> Result<String> {
+    let release = Installed::in_namespace("scaled")?;
+    let mut values = chart::values("laptop.yaml")?;
+    values["external"] = json!({});
+    release.install(site, values)?;
+    let millrace = |line: &str| {
+        release
+            .home
+            .kubectl(&format!("exec millrace-broker-0 -- millrace {line}"))
+    };
+    let steps = [[3, 2], [5, 2], [3, 1], [1, 1]];
+    for [controllers, brokers] in steps {
+        let values = json!({ "controller": { "replicas": controllers }, "broker": { "replicas": brokers } });
+        chart::helm(
+            &format!("upgrade --reuse-values --namespace {} millrace", release.home.0),
+            &values,
+        )?;
+        release
+            .home
+            .kubectl("rollout status statefulset --timeout=240s")?;
+        until_it_has(&release.home, [controllers, brokers])?;
+        millrace("partition balance --execute")?;
+    }
+    ensure!(millrace("consume orders --from-beginning --exit-at-end")? == "hello");
+    Ok(format!(
+        "controllers and brokers: [1, 1], then {steps:?}; the first record is there"
+    ))
 }

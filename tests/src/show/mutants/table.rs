@@ -40,6 +40,7 @@ const MANY: u64 = 100;
 const DRIVER: (&str, &str) = ("controller-core", "it");
 const FOLLOWER: (&str, &str) = ("broker-core", "laws");
 const STORE: (&str, &str) = ("controller", "power_loss");
+const QUORUM: (&str, &str) = ("controller", "turmoil");
 
 /// All of them.
 pub const ALL: &[Mutant] = &[
@@ -144,6 +145,24 @@ pub const ALL: &[Mutant] = &[
         "replicas in failed directories in no in-sync set",
     ),
     seen("full_disk_is_broken", FEW, "a full disk is not given up"),
+    seen(
+        "reassigned_before_in_sync",
+        MANY,
+        "who comes back eligible holds what was acknowledged",
+    ),
+    tested(
+        "two_changes_at_once",
+        QUORUM,
+        "seeds_keep_every_law",
+        "several at once",
+    ),
+    tested(
+        "silent_newcomer_counted",
+        QUORUM,
+        "seeds_keep_every_law",
+        "a vote without the log",
+    ),
+    tested("old_incarnation_votes", QUORUM, "seeds_keep_every_law", "BROKEN"),
     tested(
         "truncate_to_wrong_epoch",
         FOLLOWER,

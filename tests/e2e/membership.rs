@@ -1,0 +1,73 @@
+//! Nodes come and go; `cargo show membership` plays the same at full size.
+
+use tests::cases::{moves, voters};
+use tests::conformance;
+
+#[test]
+fn a_quorum_grows_and_shrinks_and_loses_every_disk_unnoticed() {
+    voters::scaled().unwrap();
+}
+
+/// BC-030.
+#[test]
+fn a_controller_that_was_removed_does_not_join_again_by_itself() {
+    voters::removed_stays_out().unwrap();
+}
+
+/// BC-031.
+#[test]
+fn a_follower_starts_beside_a_leader_with_more_listeners() {
+    voters::more_listeners().unwrap();
+}
+
+/// BC-051.
+#[test]
+fn controllers_find_each_other_under_new_names() {
+    voters::renamed().unwrap();
+}
+
+#[test]
+fn static_voters_move_over_without_a_stop() {
+    voters::moved_over(None).unwrap();
+}
+
+#[test]
+fn brokers_are_added_balanced_and_drained_unnoticed() {
+    moves::scaled(30).unwrap();
+}
+
+#[test]
+fn kafkas_tool_moves_replicas_under_either_throttle() {
+    moves::by_kafkas_tool().unwrap();
+}
+
+#[test]
+fn a_drain_that_is_interrupted_is_given_up_or_finished() {
+    moves::drain_interrupted().unwrap();
+}
+
+#[test]
+fn a_broker_that_is_gone_is_drained() {
+    moves::drain_of_the_dead().unwrap();
+}
+
+/// BC-044.
+#[test]
+fn a_duplicate_id_costs_the_healthy_broker_nothing() {
+    moves::duplicate_id().unwrap();
+}
+
+#[test]
+fn wrong_wishes_are_refused_as_apache_kafka_does() {
+    let cluster = conformance::cluster().unwrap().start().unwrap();
+    let cases = [
+        "quorum/add",
+        "quorum/remove",
+        "quorum/unregister",
+        "reassign/refused",
+        "reassign/size",
+        "reassign/none",
+    ];
+    let counts = conformance::check(&cluster.bootstrap(), &cases).unwrap();
+    assert_eq!(counts.same, cases.len(), "{:#?}", counts.lines);
+}
