@@ -97,7 +97,10 @@ pub struct MemBackend {
 
 impl LogBackend for MemBackend {
     fn load(&mut self) -> io::Result<Loaded> {
-        let loaded = self.medium.written();
+        // As the real store does: a member acknowledges what it finds, without writing it again.
+        let mut sides = self.medium.sides.lock();
+        sides.durable = sides.written.clone();
+        let loaded = sides.written.loaded();
         assert_dense(&loaded.entries)?;
         Ok(loaded)
     }
