@@ -110,7 +110,7 @@ pub const ALL: &[Mutant] = &[
         judge: Judge::Seeds {
             most: MANY,
             // A broker that starts among others may wait for a word that went to somebody else.
-            held: "--without stop-all",
+            held: "--without stop-all,reassign",
             broken: "what is granted is committed",
         },
     },
@@ -145,11 +145,15 @@ pub const ALL: &[Mutant] = &[
         "replicas in failed directories in no in-sync set",
     ),
     seen("full_disk_is_broken", FEW, "a full disk is not given up"),
-    seen(
-        "reassigned_before_in_sync",
-        MANY,
-        "who comes back eligible holds what was acknowledged",
-    ),
+    Mutant {
+        name: "reassigned_before_in_sync",
+        judge: Judge::Seeds {
+            most: MANY,
+            // With other faults a fenced broker is called in sync before anything is lost.
+            held: "--only reassign",
+            broken: "who comes back eligible holds what was acknowledged",
+        },
+    },
     tested(
         "two_changes_at_once",
         QUORUM,
@@ -162,7 +166,12 @@ pub const ALL: &[Mutant] = &[
         "seeds_keep_every_law",
         "a vote without the log",
     ),
-    tested("old_incarnation_votes", QUORUM, "seeds_keep_every_law", "BROKEN"),
+    tested(
+        "old_incarnation_votes",
+        QUORUM,
+        "seeds_keep_every_law",
+        "committed is durable",
+    ),
     tested(
         "truncate_to_wrong_epoch",
         FOLLOWER,

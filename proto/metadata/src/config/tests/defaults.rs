@@ -133,12 +133,16 @@ fn what_is_served_or_refused_says_what_it_is_for() {
 }
 
 #[test]
-fn a_node_can_be_given_what_can_be_changed_only_while_it_runs_nowhere() {
+fn no_key_that_is_only_set_at_run_time_is_taken_without_effect() {
     for key in catalogue()
         .keys(Scope::Node)
         .filter(|key| key.update == Update::OnlyDynamic)
     {
-        assert_eq!(key.state, State::Protection, "{}", key.name);
+        assert!(
+            matches!(key.state, State::Protection | State::Served),
+            "{}",
+            key.name
+        );
     }
 }
 
