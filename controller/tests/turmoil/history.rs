@@ -47,7 +47,7 @@ pub enum Fact {
         term: u64,
         batch: Option<Bytes>,
         durable_on: usize,
-        majority: usize,
+        needed: usize,
     },
     /// A process was given a snapshot up to a position in place of entries.
     Replaced { at: At, life: u32, position: u64 },

@@ -314,7 +314,7 @@ async fn tap(
                 term,
                 batch,
             } => {
-                let (durable_on, majority) = world.applies(*position, *term);
+                let (durable_on, needed) = world.applies(*position, *term);
                 world.note(Fact::Applied {
                     at,
                     life,
@@ -322,7 +322,7 @@ async fn tap(
                     term: *term,
                     batch: batch.clone(),
                     durable_on,
-                    majority,
+                    needed,
                 });
             }
             Committed::Replaced { position, .. } => {

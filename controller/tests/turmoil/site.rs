@@ -299,32 +299,23 @@ impl World {
             .collect()
     }
 
-    /// A controller applies an entry: how many voters keep it, and how many are a majority. A membership counts as soon as it is in
-    /// the leader's log, so it may be one behind the entry.
+    /// A controller applies an entry: how many voters keep it, and how many must, so that every majority has one of them. Of an
+    /// even number that is half: the leader may already count with one voter more or less, before any disk knows.
     pub fn applies(&self, position: u64, term: u64) -> (usize, usize) {
-        let mut memberships = vec![self.seated.lock().voters.clone()];
         // A leader with a slow disk may commit what only its followers have written.
-        let written = self
+        let mut written = self
             .sites
             .iter()
             .flat_map(|site| site.lock().medium.written().entries);
-        let is_meant =
-            |(index, entry): &(u64, Bytes)| position <= index + 1 && Some(term) <= number(entry, 0);
-        for (index, entry) in &written.filter(is_meant).collect::<BTreeSet<_>>() {
-            let Some(voters) = voters_in(entry) else { continue };
-            if index + 1 == position && number(entry, 0) == Some(term) {
-                memberships.clear();
-                self.seat(position, term, voters.clone());
-            }
-            memberships.push(voters);
+        let entry = written.find(|(index, entry)| index + 1 == position && number(entry, 0) == Some(term));
+        if let Some(voters) = entry.and_then(|(_, entry)| voters_in(&entry)) {
+            self.seat(position, term, voters);
         }
-        let keeping = self.keeping(position, term);
-        let counts = memberships
-            .iter()
-            .map(|voters| (voters.intersection(&keeping).count(), voters.len() / 2 + 1));
-        counts
-            .max_by_key(|(keep, majority)| majority <= keep)
-            .expect("there is one at least")
+        let voters = self.seated.lock().voters.clone();
+        (
+            (&voters & &self.keeping(position, term)).len(),
+            voters.len().div_ceil(2),
+        )
     }
 
     fn seat(&self, position: u64, term: u64, voters: BTreeSet<String>) {

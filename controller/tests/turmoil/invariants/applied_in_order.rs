@@ -42,7 +42,7 @@ fn a_gap_a_repetition_and_a_step_back_are_rejected() {
         term: 1,
         batch: None,
         durable_on: 2,
-        majority: 2,
+        needed: 2,
     };
     let began = Fact::Began {
         at: 0,

@@ -1,4 +1,4 @@
-//! What is applied for the first time would survive a power loss of everybody on a majority of disks.
+//! What is applied for the first time would survive a power loss of everybody on a disk of every majority of the voters.
 
 use std::collections::BTreeSet;
 
@@ -11,16 +11,16 @@ pub fn check(history: &History) -> Result<(), String> {
             at,
             position,
             durable_on,
-            majority,
+            needed,
             ..
         } = fact
         else {
             continue;
         };
         // Later, disks may have been lost.
-        if seen.insert(*position) && durable_on < majority {
+        if seen.insert(*position) && durable_on < needed {
             return Err(format!(
-                "{at} applies {position}, which is durable on {durable_on} disks only, and a majority is {majority}"
+                "{at} applies {position}, which is durable on {durable_on} disks only, and {needed} are needed"
             ));
         }
     }
@@ -36,7 +36,7 @@ fn an_entry_on_a_minority_of_disks_is_rejected() {
         term: 1,
         batch: None,
         durable_on,
-        majority: 2,
+        needed: 2,
     };
     assert!(check(&History::from_iter([applied(1, 2), applied(1, 1)])).is_ok());
     assert!(check(&History::from_iter([applied(1, 2), applied(2, 1)])).is_err());

@@ -39,7 +39,7 @@ fn a_leader_without_a_committed_entry_is_rejected() {
         term: 1,
         batch: None,
         durable_on: 2,
-        majority: 2,
+        needed: 2,
     };
     let led = |begin, entries: &[(u64, u64)]| Fact::Led {
         at: 1,

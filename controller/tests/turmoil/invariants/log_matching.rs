@@ -102,7 +102,7 @@ fn two_entries_applied_at_one_position_are_rejected() {
         term,
         batch: None,
         durable_on: 2,
-        majority: 2,
+        needed: 2,
     };
     assert!(check(&History::from_iter([applied(0, 1), applied(1, 1)])).is_ok());
     assert!(check(&History::from_iter([applied(0, 1), applied(1, 2)])).is_err());

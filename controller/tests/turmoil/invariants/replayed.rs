@@ -107,6 +107,6 @@ pub fn applied(position: u64, batch: Bytes) -> Fact {
         term: 1,
         batch: Some(batch),
         durable_on: 2,
-        majority: 2,
+        needed: 2,
     }
 }
