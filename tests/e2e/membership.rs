@@ -51,6 +51,11 @@ fn a_broker_that_is_gone_is_drained() {
     moves::drain_of_the_dead().unwrap();
 }
 
+#[test]
+fn a_group_keeps_its_place_when_its_coordinator_is_drained() {
+    moves::drain_of_a_coordinator().unwrap();
+}
+
 /// BC-044.
 #[test]
 fn a_duplicate_id_costs_the_healthy_broker_nothing() {

@@ -221,6 +221,31 @@ pub fn drain_interrupted() -> Result<String> {
     Ok(said)
 }
 
+/// The only replica of what groups have committed moves, and their coordinator with it.
+pub fn drain_of_a_coordinator() -> Result<String> {
+    let mut cluster = Cluster::builder()
+        .brokers(2)
+        .set("offsets.topic.replication.factor", 1)
+        .set("offsets.topic.num.partitions", 1)
+        .set("group.initial.rebalance.delay.ms", 0)
+        .start()?;
+    let bootstrap = cluster.bootstrap();
+    ask::create(&bootstrap, NewTopic::new("big", 1, 1))?;
+    (1..=3).try_for_each(|bytes| write(&bootstrap, bytes))?;
+    let next = || {
+        millrace(
+            &bootstrap,
+            "consume big --group billing --from-beginning --max-messages 1",
+        )
+    };
+    ensure!(next()?.trim() == "x");
+    let coordinator = ask::partitions(&bootstrap, "__consumer_offsets")?[0].leader;
+    let said = millrace(&bootstrap, &format!("broker drain {coordinator}"))?;
+    cluster.term(broker(coordinator.try_into()?))?;
+    ensure!(next()?.trim() == "xx", "the group has lost its place");
+    Ok(said)
+}
+
 /// A broker that is gone for good is drained from the other replicas.
 pub fn drain_of_the_dead() -> Result<String> {
     let mut cluster = Cluster::builder().brokers(3).start()?;

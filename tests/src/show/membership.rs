@@ -32,6 +32,7 @@ pub fn show(board: &mut Board) {
     board.row("brokers: kafka-reassign-partitions", moves::by_kafkas_tool);
     board.row("brokers: drain interrupted", moves::drain_interrupted);
     board.row("brokers: drain of a dead one", moves::drain_of_the_dead);
+    board.row("brokers: drain of a coordinator", moves::drain_of_a_coordinator);
     board.row("BC-030", voters::removed_stays_out);
     board.row("BC-031", voters::more_listeners);
     board.row("BC-044", moves::duplicate_id);
