@@ -265,7 +265,6 @@ fn controller_names(config: &NodeConfig) -> Vec<String> {
         .collect()
 }
 
-/// The endpoints of a key, errors for entries that are none and for names given twice.
 /// What others dial to reach a controller that is not among its own voters.
 pub(super) fn advertised_by_controller(
     config: &NodeConfig,
@@ -284,6 +283,7 @@ pub(super) fn advertised_by_controller(
     found
 }
 
+/// The endpoints of a key, errors for entries that are none and for names given twice.
 fn endpoints(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> Vec<Endpoint> {
     let mut found: Vec<Endpoint> = Vec::new();
     for entry in config.list(key) {
