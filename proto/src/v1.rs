@@ -333,6 +333,9 @@ pub struct StatusReply {
     /// Who has lost its vote at an operator's word.
     #[prost(message, repeated, tag = "14")]
     pub removed: ::prost::alloc::vec::Vec<ControllerAddress>,
+    /// Who is to have a vote and has none yet, heard or not.
+    #[prost(message, repeated, tag = "15")]
+    pub learners: ::prost::alloc::vec::Vec<VoterStatus>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct VoterStatus {

@@ -74,6 +74,8 @@ pub struct Member {
     pub votes: bool,
     /// Whether it has lost its vote at an operator's word.
     pub is_removed: bool,
+    /// Whether it is to have a vote, unlike one that only observes.
+    pub is_to_vote: bool,
     /// host:port.
     pub address: String,
     /// Base64url id of its data directory.
@@ -211,6 +213,7 @@ impl Quorum {
             .map(|(id, seat)| Member {
                 id,
                 votes: seat.part == Part::Voter,
+                is_to_vote: seat.claim == Claim::Vote,
                 is_removed: seat.part != Part::Voter && seat.claim == Claim::Removed,
                 address: self.address_of(id).unwrap_or(seat.address),
                 directory: seat.directory,

@@ -74,6 +74,8 @@ fn status(desk: &Desk) -> v1::StatusReply {
         address: learner.address.clone(),
     });
     let removed = removed.collect();
+    let awaited = learners.iter().filter(|learner| learner.is_to_vote);
+    let awaited = awaited.map(|learner| voting(desk, learner.clone())).collect();
     let mut observers = desk.observers.lock().status(desk.clock.now());
     observers.extend(learners.into_iter().filter_map(|learner| learning(desk, learner)));
     v1::StatusReply {
@@ -86,6 +88,7 @@ fn status(desk: &Desk) -> v1::StatusReply {
         committed_end: end,
         applied_end: end,
         voters: voters.into_iter().map(|voter| voting(desk, voter)).collect(),
+        learners: awaited,
         observers,
         others: addressing.others(),
         removed,

@@ -44,7 +44,13 @@ pub async fn answer(call: Call, request: DescribeQuorumRequest) -> DescribeQuoru
             topic_name: METADATA_TOPIC.to_owned(),
             partitions: vec![partition(&status, now_ms)],
         }],
-        nodes: status.voters.iter().map(|voter| node(voter, listener)).collect(),
+        // Who is to vote stands here, too: nothing else tells it from one that only observes.
+        nodes: status
+            .voters
+            .iter()
+            .chain(&status.learners)
+            .map(|voter| node(voter, listener))
+            .collect(),
         ..Default::default()
     }
 }
@@ -64,13 +70,13 @@ fn partition(status: &v1::StatusReply, now_ms: i64) -> ResponsePartitionData {
     // The controller tells how long ago, Kafka when.
     let at = |ago_ms: Option<i64>| ago_ms.map_or(UNKNOWN, |ago| now_ms.saturating_sub(ago));
     let directory = |id: &str| id.parse().unwrap_or(Uuid::ZERO);
-    let voters = status.voters.iter().map(|voter| ReplicaState {
+    let state = |voter: &v1::VoterStatus| ReplicaState {
         replica_id: voter.id,
         replica_directory_id: directory(&voter.directory),
         log_end_offset: voter.log_end.unwrap_or(UNKNOWN),
         last_fetch_timestamp: at(voter.last_fetch_ms),
         last_caught_up_timestamp: at(voter.last_caught_up_ms),
-    });
+    };
     let observers = status.observers.iter().map(|observer| ReplicaState {
         replica_id: observer.id,
         replica_directory_id: directory(&observer.directory),
@@ -78,11 +84,13 @@ fn partition(status: &v1::StatusReply, now_ms: i64) -> ResponsePartitionData {
         last_fetch_timestamp: at(Some(observer.last_fetch_ms)),
         last_caught_up_timestamp: at(observer.last_caught_up_ms),
     });
+    let is_unheard = |learner: &&v1::VoterStatus| learner.last_fetch_ms.is_none();
+    let observers = observers.chain(status.learners.iter().filter(is_unheard).map(state));
     ResponsePartitionData {
         leader_id: status.id,
         leader_epoch: i32::try_from(status.term).unwrap_or(i32::MAX),
         high_watermark: status.committed_end,
-        current_voters: voters.collect(),
+        current_voters: status.voters.iter().map(state).collect(),
         observers: observers.collect(),
         ..Default::default()
     }
