@@ -90,6 +90,11 @@ pub fn of_refusal(refusal: &Refusal) -> ErrorCode {
     }
 }
 
+/// The text that goes with the refusal of a change to a topic. Out of time and over a quota, Kafka says nothing more (R0.4).
+pub fn text(code: ErrorCode, message: &str) -> Option<String> {
+    (![OUT_OF_TIME, ErrorCode::THROTTLING_QUOTA_EXCEEDED].contains(&code)).then(|| message.to_owned())
+}
+
 /// Whether a Produce error tells where the log starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogStartShown {
@@ -295,6 +300,7 @@ pub fn of_group(refusal: group::Refusal) -> ErrorCode {
         R::MemberIdRequired => ErrorCode::MEMBER_ID_REQUIRED,
         R::GroupNotFound => ErrorCode::GROUP_ID_NOT_FOUND,
         R::NonEmptyGroup => ErrorCode::NON_EMPTY_GROUP,
+        R::Subscribed => ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC,
         R::MetadataTooLarge => ErrorCode::OFFSET_METADATA_TOO_LARGE,
         R::WriteUnavailable => ErrorCode::COORDINATOR_NOT_AVAILABLE,
         R::WriteElsewhere => ErrorCode::NOT_COORDINATOR,

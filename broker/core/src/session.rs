@@ -168,6 +168,8 @@ pub struct Session {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Cached {
     place: u64,
+    /// What its topic was called when its identity was first known: that outlives the topic (F-21).
+    name: Option<Arc<str>>,
     wanted: Wanted,
     /// What the reader was told last; unknown before the first answer and after an error.
     watermark: Option<HighWatermark>,
@@ -196,6 +198,7 @@ impl Session {
                     let place = self.place_at_the_back(key.clone());
                     let cached = Cached {
                         place,
+                        name: None,
                         wanted,
                         watermark: None,
                         log_start: None,
@@ -225,10 +228,16 @@ impl Session {
 
     /// Takes note of what a partition is answered, and says whether an incremental answer must list it (F-19). Full
     /// answers list everything, and take note all the same.
-    fn answered(&mut self, key: &PartitionKey, answer: Answered) -> Listing {
+    fn answered(
+        &mut self,
+        key: &PartitionKey,
+        answer: Answered,
+        name: impl FnOnce() -> Option<Arc<str>>,
+    ) -> Listing {
         let Some(cached) = self.partitions.get_mut(key) else {
             return Listing::Listed;
         };
+        cached.name = cached.name.take().or_else(name);
         let Answered::Read {
             records,
             watermark,
@@ -243,7 +252,8 @@ impl Session {
         let moved = cached.watermark != Some(watermark) || cached.log_start != Some(log_start);
         cached.watermark = Some(watermark);
         cached.log_start = Some(log_start);
-        if records == Records::Some {
+        // The answer that begins a session leaves the order as it was asked for.
+        if records == Records::Some && self.epoch != SessionEpoch::FIRST {
             let old_place = cached.place;
             self.order.remove(&old_place);
             let place = self.place_at_the_back(key.clone());

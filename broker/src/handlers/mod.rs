@@ -55,7 +55,7 @@ use self::cluster::{
 use self::configs::{alter_configs, describe_configs, incremental_alter_configs, list_config_resources};
 use self::groups::{
     delete_groups, describe_groups, find_coordinator, heartbeat, join_group, leave_group, list_groups,
-    offset_commit, offset_fetch, sync_group,
+    offset_commit, offset_delete, offset_fetch, sync_group,
 };
 use self::login::{sasl_authenticate, sasl_handshake};
 use self::records::{delete_records, fetch, list_offsets, offset_for_leader_epoch, produce};
@@ -110,6 +110,7 @@ const SERVED: &[(ApiKey, Way)] = &[
     (ApiKey::IncrementalAlterConfigs, |asked| asked.later(incremental_alter_configs::answer)),
     (ApiKey::AlterPartitionReassignments, |asked| asked.later(alter_partition_reassignments::answer)),
     (ApiKey::ListPartitionReassignments, |asked| asked.later(list_partition_reassignments::answer)),
+    (ApiKey::OffsetDelete, |asked| asked.later(offset_delete::answer)),
     (ApiKey::DescribeClientQuotas, |asked| asked.at_once(describe_client_quotas::answer)),
     (ApiKey::AlterClientQuotas, |asked| asked.later(alter_client_quotas::answer)),
     (ApiKey::DescribeUserScramCredentials, |asked| asked.at_once(describe_user_scram_credentials::answer)),

@@ -2,8 +2,14 @@
 //!
 //! Must not: decide; [`broker_core::session`] does.
 
-use broker_core::session::{Answered, Cache, Context, Listing, PartitionKey, Request, SessionRefusal};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use broker_core::session::{
+    Answered, Cache, Context, Listing, PartitionKey, Request, SessionId, SessionRefusal, TopicKey,
+};
 use broker_core::time::Moment;
+use metadata::image::Image;
 use parking_lot::Mutex;
 
 /// All fetch sessions.
@@ -34,15 +40,33 @@ impl FetchSessions {
         self.cache.lock().context(request, fresh, now)
     }
 
+    /// What the topic of a partition was called in a session.
+    pub fn name(&self, session: SessionId, key: &PartitionKey) -> Option<Arc<str>> {
+        self.cache.lock().name(session, key)
+    }
+
     /// Takes note of an answer's partitions; for each, whether the answer lists it.
-    pub fn answered(&self, context: &Context, answers: &[(PartitionKey, Answered)]) -> Vec<Listing> {
+    pub fn answered(
+        &self,
+        context: &Context,
+        answers: &[(PartitionKey, Answered)],
+        image: &Image,
+    ) -> Vec<Listing> {
         if context.session().is_none() {
             return vec![Listing::Listed; answers.len()];
         }
+        let mut names = BTreeMap::new();
+        let mut name_of = |topic: &TopicKey| match topic {
+            TopicKey::Name(name) => Some(Arc::clone(name)),
+            TopicKey::Id(id) => {
+                let name = image.topics.get(id)?.name.as_str();
+                Some(Arc::clone(names.entry(*id).or_insert_with(|| Arc::from(name))))
+            }
+        };
         let mut cache = self.cache.lock();
         answers
             .iter()
-            .map(|(key, answer)| cache.answered(context, key, *answer))
+            .map(|(key, answer)| cache.answered(context, key, *answer, || name_of(&key.topic)))
             .collect()
     }
 }

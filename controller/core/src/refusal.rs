@@ -8,6 +8,16 @@ use metadata::ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId,
 };
 
+/// A partition as people know it: the name of its topic, and its number.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionName(pub String, pub i32);
+
+impl std::fmt::Display for PartitionName {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}-{}", self.0, self.1)
+    }
+}
+
 /// Why not.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
@@ -83,7 +93,7 @@ pub enum Refusal {
     UnknownTopicId(TopicId),
     /// No such partition.
     #[error("there is no partition {0}")]
-    UnknownPartition(PartitionId),
+    UnknownPartition(PartitionName),
     /// R2.3.
     #[error("topic {name} exists")]
     TopicExists {
@@ -184,13 +194,13 @@ pub enum Refusal {
     ProducerIdsExhausted,
     /// R3.70.
     #[error("the preferred leader of {0} cannot lead")]
-    PreferredLeaderNotAvailable(PartitionId),
+    PreferredLeaderNotAvailable(PartitionName),
     /// R3.70.
     #[error("no replica of {0} can lead")]
-    EligibleLeadersNotAvailable(PartitionId),
+    EligibleLeadersNotAvailable(PartitionName),
     /// R3.70.
     #[error("{0} has the leader it should have")]
-    ElectionNotNeeded(PartitionId),
+    ElectionNotNeeded(PartitionName),
     /// R4.80.
     #[error("{0}")]
     InvalidUpdateVersion(String),
@@ -248,7 +258,7 @@ pub enum Refusal {
     DuplicateResource(String),
     /// R3.64.
     #[error("{0} is not being reassigned")]
-    NoReassignmentInProgress(PartitionId),
+    NoReassignmentInProgress(PartitionName),
     /// R5.12.
     #[error("controller {0} has a vote already")]
     DuplicateVoter(ControllerId),

@@ -19,6 +19,7 @@ use wire::messages::fetch::{FetchPartition, FetchTopic};
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::metadata::MetadataRequestTopic;
 use wire::messages::offset_commit::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use wire::messages::offset_delete::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use wire::messages::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use wire::messages::offset_for_leader_epoch::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use wire::messages::{
@@ -480,6 +481,24 @@ pub const ROWS: &[Row] = &[
         };
         say(peer, 2, &request)
     }),
+    row(
+        ApiKey::OffsetDelete,
+        &[on_group(Delete), on_topic(Read)],
+        |peer, at| {
+            let topics = vec![OffsetDeleteRequestTopic {
+                name: at.topic.into(),
+                partitions: vec![OffsetDeleteRequestPartition::default()],
+            }];
+            say(
+                peer,
+                0,
+                &messages::OffsetDeleteRequest {
+                    group_id: at.group.into(),
+                    topics,
+                },
+            )
+        },
+    ),
     row(ApiKey::DeleteGroups, &[on_group(Delete)], |peer, at| {
         let request = DeleteGroupsRequest {
             groups_names: vec![at.group.into()],

@@ -1,4 +1,4 @@
-//! OffsetCommit and OffsetFetch (G-42 to G-51), and what the end of a topic means for its offsets (G-56).
+//! OffsetCommit, OffsetFetch and OffsetDelete (G-42 to G-53), and what the end of a topic means for its offsets (G-56).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,6 +10,7 @@ use super::record::{OffsetValue, Record};
 use super::refusal::Refusal;
 use super::reply::{FetchedTopic, Reply};
 use super::request::{Commit, CommittedOffset, Fetch};
+use super::subscription;
 use super::work::{Settings, Then, Work};
 
 /// Tombstones that are written together when a topic is gone.
@@ -116,6 +117,37 @@ fn all(offsets: &BTreeMap<(TopicName, i32), OffsetValue>) -> Vec<FetchedTopic> {
         }
     }
     topics
+}
+
+/// Forgets offsets of topics that no member reads (G-53), also those that are still being written.
+pub(super) fn delete(
+    work: &mut Work<'_>,
+    group: &Group,
+    partitions: Vec<(TopicName, i32)>,
+) -> Result<Vec<Result<(), Refusal>>, Refusal> {
+    if group.state != State::Empty && group.protocol_type != subscription::CONSUMER {
+        return Err(Refusal::NonEmptyGroup);
+    }
+    let (read, pending) = (subscription::of(group), pending(work));
+    let mut gone = BTreeSet::new();
+    let judge = |place: (TopicName, i32)| {
+        if read
+            .as_ref()
+            .is_none_or(|read| read.contains(place.0.as_str().as_bytes()))
+        {
+            return Err(Refusal::Subscribed);
+        }
+        let key = (group.id.clone(), place.0.clone(), place.1);
+        if group.offsets.contains_key(&place) || pending.contains_key(&key) {
+            gone.insert(key);
+        }
+        Ok(())
+    };
+    let results = partitions.into_iter().map(judge).collect();
+    if !gone.is_empty() {
+        work.append(gone.into_iter().map(tombstone).collect(), Then::Rest);
+    }
+    Ok(results)
 }
 
 /// Forgets the offsets of topics that are gone. What is being written counts as written: a commit for the next topic of a

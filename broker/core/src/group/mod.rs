@@ -10,7 +10,7 @@
 //!                 └──► Reply                        │
 //!   Written(write, outcome) ─► settle, in order ◄───┘  ─► replay(record), Reply
 //! ```
-//! Must not: know Kafka's bytes, codes or versions, draw chance, or look at a clock.
+//! Must not: know Kafka's requests, codes or versions, draw chance, or look at a clock.
 
 mod admin;
 mod classic;
@@ -24,6 +24,7 @@ mod refusal;
 mod reply;
 mod request;
 mod shard;
+mod subscription;
 #[cfg(test)]
 mod tests;
 mod timers;

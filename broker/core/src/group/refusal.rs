@@ -36,6 +36,9 @@ pub enum Refusal {
     /// It has members.
     #[error("the group has members")]
     NonEmptyGroup,
+    /// A member reads the topic (G-53).
+    #[error("the group reads the topic")]
+    Subscribed,
     /// `offset.metadata.max.bytes` (G-47).
     #[error("the metadata is too long")]
     MetadataTooLarge,

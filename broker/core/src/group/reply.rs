@@ -127,6 +127,8 @@ pub enum Reply {
     List(Vec<Listed>),
     /// To a deletion.
     Delete(Result<(), Refusal>),
+    /// To a deletion of offsets: one result for each, in their order.
+    DeleteOffsets(Result<Vec<Result<(), Refusal>>, Refusal>),
 }
 
 impl Reply {
@@ -142,6 +144,7 @@ impl Reply {
             Self::Leave(_) => Self::Leave(Err(why)),
             Self::Commit(_) => Self::Commit(Err(why)),
             Self::Delete(_) => Self::Delete(Err(why)),
+            Self::DeleteOffsets(_) => Self::DeleteOffsets(Err(why)),
             kept @ (Self::Join(Err(_))
             | Self::Heartbeat(_)
             | Self::Fetch(_)

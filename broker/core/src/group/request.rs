@@ -29,6 +29,8 @@ pub enum Request {
     List,
     /// Forget a group that is empty.
     Delete(GroupId),
+    /// Forget what a group has committed in these partitions.
+    DeleteOffsets(GroupId, Vec<(TopicName, i32)>),
 }
 
 /// A protocol that a member knows, and what it says of itself for it.

@@ -111,6 +111,11 @@ impl Shard {
                 Some(group) => group.delete(&mut work, to),
                 None => work.reply(to, Reply::Delete(Err(Refusal::GroupNotFound))),
             },
+            Request::DeleteOffsets(name, partitions) => {
+                let group = self.groups.get(&name).ok_or(Refusal::GroupNotFound);
+                let results = group.and_then(|group| commit::delete(&mut work, group, partitions));
+                work.reply_when_written(to, Reply::DeleteOffsets(results));
+            }
         }
     }
 

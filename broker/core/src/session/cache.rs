@@ -1,6 +1,7 @@
 //! All fetch sessions of a broker, and who gives way when there are too many (F-20).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Answered, Ask, Listing, Naming, PartitionKey, Session, SessionEpoch, SessionId, Wanted};
@@ -325,16 +326,35 @@ impl Cache {
         })
     }
 
-    /// Takes note of one partition's answer and says whether the answer lists it (F-19).
-    pub fn answered(&mut self, context: &Context, key: &PartitionKey, answer: Answered) -> Listing {
+    /// Takes note of one partition's answer and says whether the answer lists it (F-19). `name` is that of its topic,
+    /// asked for until there is one.
+    pub fn answered(
+        &mut self,
+        context: &Context,
+        key: &PartitionKey,
+        answer: Answered,
+        name: impl FnOnce() -> Option<Arc<str>>,
+    ) -> Listing {
         let Some(entry) = context.session().and_then(|id| self.entries.get_mut(&id)) else {
             return Listing::Listed;
         };
-        let listing = entry.session.answered(key, answer);
+        let listing = entry.session.answered(key, answer, name);
         match context {
             Context::Incremental { .. } => listing,
             Context::Full { .. } | Context::Created { .. } | Context::Emptied => Listing::Listed,
         }
+    }
+
+    /// What the topic of a partition was called in a session.
+    #[must_use]
+    pub fn name(&self, session: SessionId, key: &PartitionKey) -> Option<Arc<str>> {
+        self.entries
+            .get(&session)?
+            .session
+            .partitions
+            .get(key)?
+            .name
+            .clone()
     }
 
     /// How many sessions there are, for the metric.

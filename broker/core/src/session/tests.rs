@@ -181,13 +181,13 @@ fn an_incremental_answer_lists_only_what_is_new() {
         partitions: Vec::new(),
     };
     assert_eq!(
-        cache.answered(&created, &key(0), read(5, Records::None)),
+        cache.answered(&created, &key(0), read(5, Records::None), || None),
         Listing::Listed,
         "full"
     );
 
     let context = go_on(&mut cache, id, 1, &[]).unwrap();
-    let mut answer = |answer| cache.answered(&context, &key(0), answer);
+    let mut answer = |answer| cache.answered(&context, &key(0), answer, || None);
     assert_eq!(answer(read(5, Records::None)), Listing::Omitted);
     assert_eq!(
         answer(read(6, Records::None)),
@@ -233,8 +233,8 @@ fn partitions_that_got_records_go_to_the_back() {
     let mut cache = Cache::new(10);
     let id = begin(&mut cache, &[0, 1, 2], 42, at(0)).unwrap();
     let context = go_on(&mut cache, id, 1, &[]).unwrap();
-    let _ = cache.answered(&context, &key(0), read(5, Records::Some));
-    let _ = cache.answered(&context, &key(1), read(5, Records::None));
+    let _ = cache.answered(&context, &key(0), read(5, Records::Some), || None);
+    let _ = cache.answered(&context, &key(1), read(5, Records::None), || None);
     assert_eq!(indexes(&go_on(&mut cache, id, 2, &[]).unwrap()), [1, 2, 0]);
 }
 

@@ -51,7 +51,8 @@ fn acl(given: &AclCreation) -> v1::Acl {
 fn results(told: impl Iterator<Item = Told>) -> CreateAclsResponse {
     let results = told.map(|(error_code, error_message)| AclCreationResult {
         error_code,
-        error_message,
+        // Of success an empty text, as in Kafka.
+        error_message: error_message.or_else(|| (!error_code.is_error()).then(String::new)),
     });
     CreateAclsResponse {
         results: results.collect(),

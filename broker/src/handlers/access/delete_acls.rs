@@ -71,6 +71,7 @@ fn gone(acl: v1::Acl) -> DeleteAclsMatchingAcl {
         host: acl.host,
         operation: number(acl.operation),
         permission_type: number(acl.permission),
+        error_message: None,
         ..Default::default()
     }
 }

@@ -189,7 +189,7 @@ fn shown(config: Effective, request: &DescribeConfigsRequest) -> DescribeConfigs
 fn failed(resource: &DescribeConfigsResource, refused: Refused) -> DescribeConfigsResult {
     DescribeConfigsResult {
         error_code: refused.code,
-        error_message: refused.message,
+        error_message: Some(refused.message.unwrap_or_default()),
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),
         ..Default::default()

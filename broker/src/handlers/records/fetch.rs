@@ -19,7 +19,7 @@ use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTo
 use wire::{ErrorCode, RequestHeader};
 
 use super::fetch_answer;
-use super::fetch_read::{self, Failure, Read, Reading};
+use super::fetch_read::{self, Failure, Read, Reading, Resolved};
 use super::fetch_throttle::Throttled;
 use crate::errors;
 use crate::handlers::answer::{Answer, Begun, at_work, in_millis, metered};
@@ -103,6 +103,7 @@ fn reading(
     let bytes = |bytes: i32| u64::try_from(bytes).unwrap_or(0);
     Reading {
         reader,
+        session: context.session(),
         sizes: Sizes {
             request_max: Some(bytes(request.max_bytes)),
             broker_max: u64::from(call.node.settings.limits.fetch_bytes_max),
@@ -241,19 +242,25 @@ async fn answer(
         .zip(&reads)
         .map(|((key, _), read)| (key.clone(), fetch_answer::noted(read)))
         .collect();
-    let listings = call.node.fetch_sessions.answered(&context, &noted);
-    let listed = context
+    let listings = call.node.fetch_sessions.answered(&context, &noted, &call.image);
+    let mut listed: Vec<_> = context
         .partitions()
         .iter()
         .zip(reads)
         .zip(listings)
         .filter(|(_, listing)| *listing == Listing::Listed)
-        .map(|(((key, _), read), _)| (key, read));
+        .map(|(((key, _), read), _)| (key, read))
+        .collect();
+    // What is not there stands behind what was read (F-2).
+    listed.sort_by_key(|(_, read)| {
+        read.as_ref()
+            .is_err_and(|failure| failure.resolved == Resolved::No)
+    });
     let asked_by = match reading.reader {
         Reader::Follower { .. } => AskedBy::Follower,
         Reader::Consumer { .. } => AskedBy::Client,
     };
-    fetch_answer::assemble(&call, &header, context.session(), listed, asked_by)
+    fetch_answer::assemble(&call, &header, context.session(), listed.into_iter(), asked_by)
 }
 
 /// Counts what a partition gave.

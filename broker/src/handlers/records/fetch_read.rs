@@ -10,7 +10,7 @@ use broker_core::fetch::{
 };
 use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart, Offset};
 use broker_core::replica::FollowerFetch;
-use broker_core::session::{PartitionKey, ReaderKind, TopicKey, Wanted};
+use broker_core::session::{PartitionKey, ReaderKind, SessionId, TopicKey, Wanted};
 use metadata::access::Operation;
 use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Topic;
@@ -26,6 +26,7 @@ use crate::storage::hosted::{Hosted, NotHere};
 /// Who reads, and how.
 pub(super) struct Reading {
     pub reader: Reader,
+    pub session: Option<SessionId>,
     pub sizes: Sizes,
     /// A limit of the request, or its isolation, is one that no request has.
     pub nonsense: Option<ErrorCode>,
@@ -163,6 +164,19 @@ fn topic<'a>(call: &'a Call, key: &TopicKey) -> Result<&'a Arc<Topic>, Failure> 
     }
 }
 
+/// What has the name now under which a session knew a topic that is gone (F-21). Its id is another, so nothing is read there.
+fn successor<'a>(
+    call: &'a Call,
+    reading: &Reading,
+    key: &PartitionKey,
+) -> Option<Result<&'a Arc<Topic>, Failure>> {
+    let name = call.node.fetch_sessions.name(reading.session?, key)?;
+    if matches!(reading.reader, Reader::Consumer { .. }) && !call.may_with_topic(Operation::Read, &name) {
+        return Some(Err(Failure::unresolved(ErrorCode::TOPIC_AUTHORIZATION_FAILED)));
+    }
+    Some(topic(call, &TopicKey::Name(name)))
+}
+
 /// The replica here, if there is one.
 pub fn hosted(call: &Call, key: &PartitionKey) -> Option<Arc<Hosted>> {
     let topic = topic(call, &key.topic).ok()?.id;
@@ -235,7 +249,8 @@ fn admitted(
     key: &PartitionKey,
     wanted: &Wanted,
 ) -> Result<(Arc<Hosted>, Bound, LeaderEpoch), Failure> {
-    let topic = topic(call, &key.topic)?;
+    let topic =
+        topic(call, &key.topic).or_else(|unknown| successor(call, reading, key).unwrap_or(Err(unknown)))?;
     let id = PartitionId {
         topic: topic.id,
         index: key.index,

@@ -78,7 +78,8 @@ fn each(request: &Request, mut outcomes: impl Iterator<Item = Outcome>) -> Respo
     Response {
         allow_replication_factor_change: request.allow_replication_factor_change,
         responses: topics.collect(),
-        error_message: None,
+        // Where nothing is asked, Kafka's text is empty.
+        error_message: request.topics.is_empty().then(String::new),
         ..Default::default()
     }
 }

@@ -62,12 +62,11 @@ fn more_partitions(topic: &CreatePartitionsTopic) -> v1::MorePartitions {
 }
 
 fn failed(name: &str, code: ErrorCode, message: &str) -> CreatePartitionsTopicResult {
-    // Out of time, and of a topic that does not exist, Kafka says nothing more (R0.4).
-    let is_plain = [errors::OUT_OF_TIME, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION].contains(&code);
     CreatePartitionsTopicResult {
         name: name.to_owned(),
         error_code: code,
-        error_message: (!is_plain).then(|| message.to_owned()),
+        // Of a topic that does not exist Kafka says nothing more, either.
+        error_message: errors::text(code, message).filter(|_| code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
     }
 }
 

@@ -136,6 +136,7 @@ fn outcome(
         {
             CreatableTopicResult {
                 name: result.name,
+                error_message: None,
                 topic_id: made.topic_id.parse().unwrap_or(Uuid::ZERO),
                 topic_config_error_code: ErrorCode::TOPIC_AUTHORIZATION_FAILED,
                 configs: Some(Vec::new()),
@@ -148,6 +149,7 @@ fn outcome(
             replication_factor: i16::try_from(made.replication_factor).unwrap_or(i16::MAX),
             configs: Some(configs(call, given.get(result.name.as_str()).copied())),
             name: result.name,
+            error_message: None,
             ..Default::default()
         },
         Some(Outcome::Refused(refusal)) => {
@@ -190,8 +192,7 @@ fn failed(name: &str, code: ErrorCode, message: &str) -> CreatableTopicResult {
     CreatableTopicResult {
         name: name.to_owned(),
         error_code: code,
-        // Out of time, Kafka says nothing more (R0.4).
-        error_message: (code != errors::OUT_OF_TIME).then(|| message.to_owned()),
+        error_message: errors::text(code, message),
         configs: Some(Vec::new()),
         ..Default::default()
     }

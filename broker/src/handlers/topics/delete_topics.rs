@@ -153,7 +153,7 @@ fn failed(one: &Asked, code: ErrorCode, message: &str) -> DeletableTopicResult {
         name: one.name.clone(),
         topic_id: one.id,
         error_code: code,
-        error_message: (code != errors::OUT_OF_TIME).then(|| message.to_owned()),
+        error_message: errors::text(code, message),
     }
 }
 

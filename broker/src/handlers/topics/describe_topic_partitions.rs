@@ -41,10 +41,6 @@ pub fn answer(call: &Call, request: &DescribeTopicPartitionsRequest) -> Describe
             hidden.push(refused(name.clone(), ErrorCode::TOPIC_AUTHORIZATION_FAILED));
             continue;
         }
-        let Some(topic) = call.image.topic_named(name) else {
-            response.topics.push(unknown(call, name));
-            continue;
-        };
         let first = start
             .filter(|cursor| cursor.topic_name == *name)
             .map_or(0, |cursor| cursor.partition_index);
@@ -55,6 +51,10 @@ pub fn answer(call: &Call, request: &DescribeTopicPartitionsRequest) -> Describe
             });
             break;
         }
+        let Some(topic) = call.image.topic_named(name) else {
+            response.topics.push(unknown(call, name));
+            continue;
+        };
         let partitions: Vec<_> = topic
             .partitions
             .iter()
@@ -82,10 +82,6 @@ fn asked(call: &Call, request: &DescribeTopicPartitionsRequest) -> BTreeSet<Stri
     if request.topics.is_empty() {
         return call.image.topic_names.keys().cloned().collect();
     }
-    named(request)
-}
-
-fn named(request: &DescribeTopicPartitionsRequest) -> BTreeSet<String> {
     request.topics.iter().map(|topic| topic.name.clone()).collect()
 }
 
@@ -175,7 +171,10 @@ fn refused(name: String, error_code: ErrorCode) -> DescribeTopicPartitionsRespon
 
 /// Only of topics that the request names: the others need not be his to know.
 fn refusal(request: &DescribeTopicPartitionsRequest, code: ErrorCode) -> DescribeTopicPartitionsResponse {
-    let topics = named(request).into_iter().map(|name| refused(name, code));
+    let topics = request
+        .topics
+        .iter()
+        .map(|topic| refused(topic.name.clone(), code));
     DescribeTopicPartitionsResponse {
         topics: topics.collect(),
         ..Default::default()

@@ -56,7 +56,8 @@ pub async fn answer(call: Call, request: ElectLeadersRequest) -> ElectLeadersRes
         let result = match &election.refused {
             None => PartitionResult {
                 partition_id: partition.partition,
-                ..Default::default()
+                error_code: ErrorCode::NONE,
+                error_message: None,
             },
             Some(refusal) => PartitionResult {
                 partition_id: partition.partition,

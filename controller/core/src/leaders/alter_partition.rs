@@ -10,7 +10,7 @@ use crate::command::{AlterPartition, InSyncProposal, PartitionOutcome, Partition
 use crate::decision::{Decision, View, registered};
 use crate::liveness::Liveness;
 use crate::mutants::{self, Mutant};
-use crate::refusal::Refusal;
+use crate::refusal::{PartitionName, Refusal};
 use crate::rules::TopicRules;
 
 /// Decides about each wish by itself.
@@ -97,7 +97,7 @@ fn judge<'a>(image: &'a Image, sender: BrokerId, wish: &InSyncProposal) -> Resul
     let held = topic
         .partitions
         .get(&id.index)
-        .ok_or(Refusal::UnknownPartition(id))?;
+        .ok_or_else(|| Refusal::UnknownPartition(PartitionName(topic.name.clone(), id.index.0)))?;
     if wish.leader_epoch > held.leader_epoch || wish.partition_epoch > held.epoch {
         return Err(Refusal::StaleControllerView {
             partition: id,

@@ -8,7 +8,7 @@ use metadata::record::{LeaderChange, PartitionChanged, Record};
 use super::election::{Election, PartitionChange};
 use crate::command::{ElectLeaders, ElectionKind, ElectionOutcome, Reply};
 use crate::decision::{Decision, View};
-use crate::refusal::Refusal;
+use crate::refusal::{PartitionName, Refusal};
 use crate::rules::{ElectionRules, TopicRules, Unclean};
 use crate::time::in_time;
 
@@ -83,26 +83,27 @@ fn elect_one(
         topic: topic.id,
         index: PartitionIndex(index),
     };
+    let named = || PartitionName(name.to_owned(), index);
     let partition: &Partition = topic
         .partitions
         .get(&id.index)
-        .ok_or(Refusal::UnknownPartition(id))?;
+        .ok_or_else(|| Refusal::UnknownPartition(named()))?;
     let rules = rules.election(topic);
     match kind {
         ElectionKind::Preferred => {
             let preferred = partition.replicas.first().copied();
             if partition.leader == preferred {
-                return Err(Refusal::ElectionNotNeeded(id));
+                return Err(Refusal::ElectionNotNeeded(named()));
             }
             let change = PartitionChange::of(id, partition, image, rules).electing(Election::Preferred);
             change
                 .record()
                 .filter(|record| record.leader == preferred.map(LeaderChange::To))
-                .ok_or(Refusal::PreferredLeaderNotAvailable(id))
+                .ok_or_else(|| Refusal::PreferredLeaderNotAvailable(named()))
         }
         ElectionKind::Unclean => {
             if partition.leader.is_some() {
-                return Err(Refusal::ElectionNotNeeded(id));
+                return Err(Refusal::ElectionNotNeeded(named()));
             }
             // Whoever asks takes the loss upon himself: the topic's configuration is not asked.
             let rules = ElectionRules {
@@ -113,7 +114,7 @@ fn elect_one(
             change
                 .record()
                 .filter(|record| matches!(record.leader, Some(LeaderChange::To(_))))
-                .ok_or(Refusal::EligibleLeadersNotAvailable(id))
+                .ok_or_else(|| Refusal::EligibleLeadersNotAvailable(named()))
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::command::{Reassign, Reassignment, Reply};
 use crate::decision::{Decision, View};
 use crate::directories::Directories;
 use crate::leaders::election::PartitionChange;
-use crate::refusal::Refusal;
+use crate::refusal::{PartitionName, Refusal};
 use crate::rules::{ElectionRules, TopicRules, UNCLEAN_KEY, Unclean};
 use crate::time::in_time;
 use crate::topics::replicas::unfit;
@@ -61,12 +61,14 @@ impl Judge<'_> {
             topic: topic.id,
             index: PartitionIndex(wish.partition),
         };
+        let named = || PartitionName(wish.topic.clone(), wish.partition);
         let held = topic
             .partitions
             .get(&id.index)
-            .ok_or(Refusal::UnknownPartition(id))?;
+            .ok_or_else(|| Refusal::UnknownPartition(named()))?;
         let rules = self.rules.election(topic);
         let changed = match &wish.target {
+            None if !held.is_reassigning() => return Err(Refusal::NoReassignmentInProgress(named())),
             None => cancel(id, held, &self.after, rules)?,
             Some(target) => {
                 self.expect_fit(held, target)?;
@@ -107,9 +109,6 @@ fn cancel(
     image: &Image,
     rules: ElectionRules,
 ) -> Result<Option<PartitionChanged>, Refusal> {
-    if !held.is_reassigning() {
-        return Err(Refusal::NoReassignmentInProgress(id));
-    }
     let changed = PartitionChange::of(id, held, image, rules).cancelled().record();
     let elects = matches!(
         changed.as_ref().and_then(|it| it.leader),

@@ -259,6 +259,32 @@ fn only_an_empty_group_is_deleted_and_everything_of_it_goes() {
 }
 
 #[test]
+fn a_deleted_offset_stays_away_also_where_its_commit_was_still_being_written() {
+    let mut bench = Bench::new(settings());
+    let delete = |partition| {
+        Request::DeleteOffsets(
+            GROUP.into(),
+            vec![(commit(0, 0).offsets.remove(0).topic, partition)],
+        )
+    };
+    bench.ask(Request::Commit(commit(0, 5)));
+    bench.written();
+    bench.ask(Request::Commit(commit(1, 6)));
+
+    let deleted = bench.ask(delete(1));
+    assert_eq!(bench.answer(deleted), None, "not before it is committed");
+    bench.written();
+
+    assert_eq!(
+        bench.answer(deleted),
+        Some(&Reply::DeleteOffsets(Ok(vec![Ok(())])))
+    );
+    for mut shard in [bench.successor(), bench] {
+        assert_eq!((shard.fetched(0), shard.fetched(1)), (Some(5), None));
+    }
+}
+
+#[test]
 fn everything_is_fetched_topic_by_topic() {
     let mut bench = Bench::new(settings());
     for (partition, offset) in [(1, 11), (0, 10)] {

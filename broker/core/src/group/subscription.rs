@@ -1,0 +1,66 @@
+//! Which topics a group reads, by what its members say of themselves (G-26).
+
+use std::collections::BTreeSet;
+
+use bytes::Buf as _;
+
+use super::classic::Group;
+
+/// The kind of clients whose words can be read.
+pub(super) const CONSUMER: &str = "consumer";
+
+/// The names of the topics; `None` where that cannot be told, and any may be among them.
+pub(super) fn of(group: &Group) -> Option<BTreeSet<&[u8]>> {
+    let mut all = BTreeSet::new();
+    for member in group.members.values() {
+        // One that waits for the next generation may not speak what was agreed on in this one.
+        let agreed = group.protocol.as_ref()?;
+        let said = member.protocols.iter().find(|said| said.name == *agreed)?;
+        all.extend(topics(&said.metadata)?);
+    }
+    Some(all)
+}
+
+/// Every version of a subscription begins with its topics.
+fn topics(mut bytes: &[u8]) -> Option<Vec<&[u8]>> {
+    let _version = bytes.try_get_i16().ok()?;
+    let count = u32::try_from(bytes.try_get_i32().ok()?).ok()?;
+    let name = |_| {
+        let length = usize::try_from(bytes.try_get_i16().ok()?).ok()?;
+        bytes.split_off(..length)
+    };
+    (0..count).map(name).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::BufMut as _;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::topics;
+
+    #[test]
+    fn a_count_is_not_believed() {
+        assert_eq!(topics(b"\0\0\x7f\xff\xff\xff\0\x01a"), None);
+        assert_eq!(topics(b"\0\0\xff\xff\xff\xff"), None);
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn topics_are_read_whatever_follows_and_never_in_part(names in vec("[a-z]{0,9}", 0..5), rest: Vec<u8>) {
+            let mut bytes = vec![0, 3];
+            bytes.put_uint(names.len() as u64, 4);
+            for name in &names {
+                bytes.put_uint(name.len() as u64, 2);
+                bytes.put(name.as_bytes());
+            }
+            prop_assert!((0..bytes.len()).all(|end| topics(&bytes[..end]).is_none()));
+            bytes.extend(rest);
+            prop_assert_eq!(topics(&bytes), Some(names.iter().map(String::as_bytes).collect()));
+        }
+    }
+}
