@@ -33,7 +33,7 @@ pub enum Illegible {
 /// [`Illegible`].
 pub fn read(bytes: &[u8], me: ControllerId, configured: Option<&str>) -> Result<MetaProperties, Illegible> {
     let damaged = |why: String| Illegible::Damaged(why);
-    let text = std::str::from_utf8(bytes).map_err(|_| damaged("not UTF-8".into()))?;
+    let text = &host::text_of(bytes).map_err(|error| damaged(error.to_string()))?;
     // What a power failure or a bad sector leaves; no value has any.
     let is_odd = |letter: char| letter.is_control() && !letter.is_whitespace();
     if text.contains(is_odd) {

@@ -16,7 +16,7 @@ pub fn run(config: NodeConfig) -> Ending {
         Err(errors) => return Ending::NotBegun(lines(errors)),
     };
     #[cfg(feature = "mutants")]
-    if let Some((_, name)) = (host::environment().iter()).find(|(key, _)| key == "MILLRACE_MUTANT")
+    if let Some(name) = &host::variable("MILLRACE_MUTANT")
         && !crate::mutants::select(name)
     {
         return Ending::NotBegun(vec![format!(

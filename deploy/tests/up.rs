@@ -539,8 +539,11 @@ async fn nodes_of_the_same_cluster_that_still_run_are_named() {
     up.serving().await;
     up.terminate();
     assert_eq!(up.end().await.0, Some(0));
-    let program = place.dir.path().join("millrace-broker");
-    let config = place.cluster().join("broker-1/server.properties");
+    // Neither the program nor the directory goes by its usual name.
+    let (program, link) = (place.dir.path().join("new-build"), place.dir.path().join("link"));
+    std::os::unix::fs::symlink(place.dir.path().join("millrace-broker"), &program).unwrap();
+    std::os::unix::fs::symlink(place.cluster(), &link).unwrap();
+    let config = link.join("broker-1/server.properties");
     let mut left = by_hand(&format!("{} --config {}", program.display(), config.display())).await;
 
     let (code, lines) = place.up(&[]).end().await;

@@ -178,7 +178,8 @@ mod tests {
             node_id: 1,
         };
         let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
-        Arc::new(Dirs::open(host, clock, &[PathBuf::from("/logs")], &owner).unwrap())
+        let locked = crate::storage::dirs::lock(host, &[PathBuf::from("/logs")]).unwrap();
+        Arc::new(Dirs::open(locked, clock, &owner).unwrap())
     }
 
     fn refuse_a_write(dirs: &Dirs) {

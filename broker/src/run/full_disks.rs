@@ -61,7 +61,8 @@ mod tests {
         };
         let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
         let paths = [PathBuf::from("/a"), PathBuf::from("/b")];
-        let dirs = Arc::new(Dirs::open(host, Arc::clone(&clock) as _, &paths, &owner).unwrap());
+        let locked = crate::storage::dirs::lock(host, &paths).unwrap();
+        let dirs = Arc::new(Dirs::open(locked, Arc::clone(&clock) as _, &owner).unwrap());
         let (tell, mut told) = unbounded_channel();
         let watching = tokio::spawn(watch(Arc::clone(&dirs), tell));
         let mut next = async || match told.recv().await.unwrap() {

@@ -74,8 +74,7 @@ pub fn run(config: NodeConfig) -> Ending {
 
 /// Breaks one rule on purpose, where the build can.
 fn select_mutant() -> Result<(), String> {
-    let given = host::environment();
-    let Some((_, name)) = given.iter().find(|(key, _)| key == "MILLRACE_MUTANT") else {
+    let Some(name) = &host::variable("MILLRACE_MUTANT") else {
         return Ok(());
     };
     warn!(%name, "a rule is broken on purpose");
@@ -114,21 +113,15 @@ async fn live(
     let (clock, entropy): (Arc<dyn Clock>, Arc<dyn Entropy>) =
         (Arc::new(OsClock::new()), Arc::new(OsEntropy));
     let watch = Arc::new(Watch::new(Arc::clone(&clock)));
-    be_watched(endpoint, &watch);
-    let host = LogHost {
-        disk: Arc::new(OsDisk),
-        entropy: Arc::clone(&entropy),
+    let (held, locked) = match claim(&settings, &entropy) {
+        Ok(found) => found,
+        Err(error) => return unusable(&error),
     };
+    be_watched(endpoint, &watch);
     protection.keep_fresh(&watch.metrics.metrics);
     let own_name = own_name(&settings);
     let nodes = protection.controllers.clone();
     let controllers = Arc::new(Controllers::new(&settings.controllers, nodes));
-    let node_id = settings.node_id.0;
-    let found = dirs::cluster_of(&host, &settings.log_dirs, node_id, settings.cluster_id.as_deref());
-    let held = match found {
-        Ok(held) => held.or_else(|| settings.cluster_id.clone()),
-        Err(error) => return unusable(&error),
-    };
     let cluster_id = match held {
         Some(id) => id,
         // An empty disk takes the controllers' word.
@@ -139,9 +132,9 @@ async fn live(
     };
     let owner = DirOwner {
         cluster_id: cluster_id.clone(),
-        node_id,
+        node_id: settings.node_id.0,
     };
-    let dirs = match Dirs::open(host, Arc::clone(&clock), &settings.log_dirs, &owner) {
+    let dirs = match Dirs::open(locked, Arc::clone(&clock), &owner) {
         Ok(dirs) => Arc::new(dirs),
         Err(error) => return unusable(&error),
     };
@@ -172,6 +165,20 @@ async fn live(
     }
 }
 
+/// The cluster's id where it is known, and the directories. Before anything is waited for: a node is known by its locks.
+fn claim(
+    settings: &BrokerSettings,
+    entropy: &Arc<dyn Entropy>,
+) -> Result<(Option<String>, dirs::Locked), DirsError> {
+    let host = LogHost {
+        disk: Arc::new(OsDisk),
+        entropy: Arc::clone(entropy),
+    };
+    let (paths, given) = (&settings.log_dirs, &settings.cluster_id);
+    let held = dirs::cluster_of(&host, paths, settings.node_id.0, given.as_deref())?;
+    Ok((held.or_else(|| given.clone()), dirs::lock(host, paths)?))
+}
+
 fn begin(node: Arc<Node>, protection: Protection) -> Result<Running, Ending> {
     let desks = credentials::desks(&node, &net::fetcher());
     let desks = desks.map_err(|error| Ending::NotBegun(vec![error.to_string()]))?;
@@ -179,7 +186,7 @@ fn begin(node: Arc<Node>, protection: Protection) -> Result<Running, Ending> {
     running.map_err(|error| Ending::Failed(format!("no threads: {error}")))
 }
 
-/// First of all: a probe must not take a broker that opens its logs for a dead one.
+/// Early: a probe must not take a broker that opens its logs for a dead one.
 fn be_watched(endpoint: Option<observe::Endpoint>, watch: &Arc<Watch>) {
     if let Some(endpoint) = endpoint {
         watch.metrics.metrics.readiness_of(Arc::downgrade(watch));

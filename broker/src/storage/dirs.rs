@@ -28,7 +28,7 @@ use partition_log::{DirOwner, LogDir, LogDirError, LogFault, LogHost, TopicParti
 use tokio::sync::Notify;
 use tracing::{debug, error};
 
-pub use self::belonging::{DirsError, cluster_of};
+pub use self::belonging::{DirsError, Locked, cluster_of, lock};
 pub use self::checkpoints::Loading;
 use self::directory::Moving;
 pub use self::directory::{DirIndex, DiskSpace, Standing};
@@ -82,21 +82,17 @@ impl std::fmt::Debug for Dirs {
 }
 
 impl Dirs {
-    /// Opens and locks all of them.
+    /// Opens all of them.
     ///
     /// # Errors
     /// When one cannot be used, or partitions lie in several.
-    pub fn open(
-        host: LogHost,
-        clock: Arc<dyn Clock>,
-        paths: &[PathBuf],
-        owner: &DirOwner,
-    ) -> Result<Dirs, DirsError> {
+    pub fn open(locked: Locked, clock: Arc<dyn Clock>, owner: &DirOwner) -> Result<Dirs, DirsError> {
+        let Locked { host, paths, guards } = locked;
         let mut dirs: Vec<Dir> = Vec::new();
         let mut found: BTreeMap<TopicPartition, Vec<DirIndex>> = BTreeMap::new();
         let mut moving = Moving::new();
-        for path in paths {
-            let log_dir = LogDir::open(&host, path, owner)?;
+        for (path, guard) in paths.iter().zip(guards) {
+            let log_dir = LogDir::open_locked(&host, path, guard, owner)?;
             let index = DirIndex(dirs.len());
             for one in log_dir.partitions().map_err(LogDirError::Fault)? {
                 found.entry(one.partition).or_default().push(index);
@@ -112,7 +108,7 @@ impl Dirs {
                 log_dir: Mutex::new(log_dir),
             });
         }
-        let placed = copies::one_each(&host, paths, found, clock.wall()).map_err(DirsError::Several)?;
+        let placed = copies::one_each(&host, &paths, found, clock.wall()).map_err(DirsError::Several)?;
         // All of them can be used: from here on something is changed.
         for dir in &dirs {
             dir.log_dir.lock().take_into_use().map_err(LogDirError::Fault)?;

@@ -73,7 +73,8 @@ pub(super) fn dirs_on(disk: &SimDisk) -> Dirs {
         node_id: 1,
     };
     let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
-    Dirs::open(host_on(disk), clock, &[PathBuf::from("/logs")], &owner).unwrap()
+    let locked = crate::storage::dirs::lock(host_on(disk), &[PathBuf::from("/logs")]).unwrap();
+    Dirs::open(locked, clock, &owner).unwrap()
 }
 
 pub(super) fn name() -> TopicPartition {

@@ -4,6 +4,7 @@
 
 use std::fs;
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use nix::errno::Errno;
@@ -40,6 +41,12 @@ pub(crate) fn take(path: &Path) -> io::Result<fs::File> {
         Ok(_) | Err(Errno::EINVAL) => Ok(file),
         Err(error) => Err(held(error)),
     }
+}
+
+/// Whether two names lead to one file or directory, by whatever links and mounts.
+pub fn is_same_file(one: &Path, other: &Path) -> bool {
+    let identity = |path| fs::metadata(path).map(|found| (found.dev(), found.ino())).ok();
+    identity(one).is_some_and(|one| Some(one) == identity(other))
 }
 
 /// The system says "again" or "no access" where somebody else holds a record lock.

@@ -1,7 +1,6 @@
 //! The processes of this machine, as far as this user may look into them.
 
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -29,25 +28,16 @@ impl Process {
         self.0
     }
 
-    /// The words that began it.
-    pub fn words(self) -> Option<Vec<String>> {
-        let words = fs::read(self.place("cmdline")).ok()?;
-        let words = words
-            .strip_suffix(b"\0")
-            .unwrap_or(&words)
-            .split(|byte| *byte == 0);
-        words.map(|word| String::from_utf8(word.to_vec()).ok()).collect()
-    }
-
-    /// The folder in which it works.
-    pub fn folder(self) -> Option<PathBuf> {
-        fs::read_link(self.place("cwd")).ok()
-    }
-
-    /// Which file systems it sees: its mount namespace, as device and number.
-    pub fn file_systems(self) -> Option<(u64, u64)> {
-        let space = fs::metadata(self.place("ns/mnt")).ok()?;
-        Some((space.dev(), space.ino()))
+    /// The files of this name on which it holds a lock, by paths that lead there from here, whichever mounts it sees.
+    pub fn locked(self, name: &str) -> Vec<PathBuf> {
+        let held = fs::read_dir(self.place("fd")).into_iter().flatten().flatten();
+        let is_locked = |entry: &fs::DirEntry| {
+            let facts =
+                || fs::read_to_string(self.place("fdinfo").join(entry.file_name())).unwrap_or_default();
+            fs::read_link(entry.path()).is_ok_and(|target| target.ends_with(name))
+                && facts().contains("\nlock:")
+        };
+        held.filter(is_locked).map(|entry| entry.path()).collect()
     }
 
     /// Whether it holds one of these sockets, as [`listening`] numbers them.
@@ -99,10 +89,17 @@ mod tests {
     fn this_process_is_found_with_all_that_is_asked_of_it() {
         let own = Process::of(std::process::id());
         assert!(Process::all().contains(&own));
-        assert_eq!(own.words().unwrap(), std::env::args().collect::<Vec<_>>());
-        assert_eq!(own.folder().unwrap(), std::env::current_dir().unwrap());
-        assert!(own.file_systems().is_some());
         assert!(1 << 20 < own.spent().unwrap().1);
+    }
+
+    #[test]
+    fn who_has_a_file_open_does_not_hold_its_lock() {
+        let (own, dir) = (Process::of(std::process::id()), tempfile::tempdir().unwrap());
+        let path = dir.path().join("held");
+        let _open = fs::File::create(&path).unwrap();
+        assert!(own.locked("held").is_empty());
+        let _lock = crate::lock_file::take(&path).unwrap();
+        assert!(crate::lock_file::is_same_file(&own.locked("held")[0], &path));
     }
 
     #[test]

@@ -49,7 +49,8 @@ async fn from_file(path: &str) -> Fetched {
     let path = PathBuf::from(&*path.map_err(|_| "the name of the file is no UTF-8")?);
     let read = spawn_blocking(move || host::read_marked(&path, BYTES_MAX as u64)).await;
     let read = read.map_err(io::Error::from).flatten();
-    read.map(|(content, _)| content.into())
+    read.and_then(|(content, _)| host::text_of(&content))
+        .map(Into::into)
         .map_err(|error| error.to_string())
 }
 

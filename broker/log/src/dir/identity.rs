@@ -70,7 +70,7 @@ pub(super) fn read(host: &LogHost, path: &Path) -> Result<Option<MetaProperties>
         path: file.clone(),
         what,
     };
-    let text = String::from_utf8(bytes).map_err(|_| unreadable("not UTF-8".to_owned()))?;
+    let text = host::text_of(&bytes).map_err(|error| unreadable(error.to_string()))?;
     checkpoint::parse_meta_properties(&text)
         .map(Some)
         .map_err(unreadable)

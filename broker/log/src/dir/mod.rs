@@ -65,23 +65,40 @@ impl LogDir {
         identity::read(host, path)
     }
 
-    /// Creates the directory if needed, locks it, checks or writes its identity, and loads its checkpoints. Logs in it may
-    /// be opened after [`LogDir::take_into_use`].
+    /// Creates the directory if needed, and locks it.
+    ///
+    /// # Errors
+    /// `InUse`, faults of the disk.
+    pub fn lock(host: &LogHost, path: &Path) -> Result<LockGuard, LogDirError> {
+        let disk = &*host.disk;
+        disk.create_dir_all(path).map_err(LogFault::io("create", path))?;
+        let lock = path.join(LOCK);
+        match disk.lock(&lock) {
+            Err(e) if e.kind() == io::ErrorKind::WouldBlock => Err(LogDirError::InUse {
+                path: path.to_owned(),
+            }),
+            taken => Ok(taken.map_err(LogFault::io("lock", &lock))?),
+        }
+    }
+
+    /// [`LogDir::lock`] and [`LogDir::open_locked`].
     ///
     /// # Errors
     /// All of [`LogDirError`].
     pub fn open(host: &LogHost, path: &Path, owner: &DirOwner) -> Result<LogDir, LogDirError> {
-        let disk = &*host.disk;
-        disk.create_dir_all(path).map_err(LogFault::io("create", path))?;
-        let lock = path.join(LOCK);
-        let guard = match disk.lock(&lock) {
-            Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
-                return Err(LogDirError::InUse {
-                    path: path.to_owned(),
-                });
-            }
-            taken => taken.map_err(LogFault::io("lock", &lock))?,
-        };
+        LogDir::open_locked(host, path, LogDir::lock(host, path)?, owner)
+    }
+
+    /// Checks or writes its identity, and loads its checkpoints. Logs in it may be opened after [`LogDir::take_into_use`].
+    ///
+    /// # Errors
+    /// All of [`LogDirError`] but `InUse`.
+    pub fn open_locked(
+        host: &LogHost,
+        path: &Path,
+        guard: LockGuard,
+        owner: &DirOwner,
+    ) -> Result<LogDir, LogDirError> {
         let held = match LogDir::identity(host, path)? {
             Some(meta) => checked(path, meta, owner)?.directory_id,
             None => None,

@@ -1,9 +1,10 @@
 //! Whether the log directories belong to this node, to one cluster, and together.
 //!
-//! Must not: change anything in them.
+//! Must not: change what they hold.
 
 use std::path::PathBuf;
 
+use host::LockGuard;
 use partition_log::{LogDir, LogDirError, LogHost};
 
 use super::copies::Copies;
@@ -14,6 +15,9 @@ pub enum DirsError {
     /// One of them cannot be used.
     #[error(transparent)]
     One(#[from] LogDirError),
+    /// Two names lead to one of them.
+    #[error("{} and {} are the same directory; name it once", .0.display(), .1.display())]
+    Twice(PathBuf, PathBuf),
     /// Two of them belong to different clusters.
     #[error("{} belongs to cluster {held}, another log directory to {other}", path.display())]
     Divided {
@@ -47,6 +51,35 @@ pub enum DirsError {
     /// Partitions lie in several of them (L-25).
     #[error("{0}")]
     Several(Copies),
+}
+
+/// Log directories that no other process can take.
+pub struct Locked {
+    pub(super) host: LogHost,
+    pub(super) paths: Vec<PathBuf>,
+    pub(super) guards: Vec<LockGuard>,
+}
+
+/// Locks all of them.
+///
+/// # Errors
+/// When one is in use, named twice, or cannot be written.
+pub fn lock(host: LogHost, paths: &[PathBuf]) -> Result<Locked, DirsError> {
+    let mut guards = Vec::new();
+    for path in paths {
+        if let Some(same) = paths[..guards.len()]
+            .iter()
+            .find(|before| host::is_same_file(before, path))
+        {
+            return Err(DirsError::Twice(same.clone(), path.clone()));
+        }
+        guards.push(LogDir::lock(&host, path)?);
+    }
+    Ok(Locked {
+        host,
+        paths: paths.to_vec(),
+        guards,
+    })
 }
 
 /// The cluster that the directories say they belong to, if any does. Opens and changes nothing.

@@ -160,7 +160,8 @@ mod tests {
             node_id: 1,
         };
         let paths = ["/a", "/b", "/c"].map(PathBuf::from);
-        Dirs::open(host_on(disk), Arc::new(SimClock::new(NOW)), &paths, &owner)
+        let locked = crate::storage::dirs::lock(host_on(disk), &paths).unwrap();
+        Dirs::open(locked, Arc::new(SimClock::new(NOW)), &owner)
     }
 
     /// A log with so many batches of three records.

@@ -85,7 +85,8 @@ mod tests {
             node_id: 1,
         };
         let paths = ["/a", "/b"].map(PathBuf::from);
-        Dirs::open(host_on(disk), Arc::new(SimClock::new(NOW)), &paths, &owner).unwrap()
+        let locked = crate::storage::dirs::lock(host_on(disk), &paths).unwrap();
+        Dirs::open(locked, Arc::new(SimClock::new(NOW)), &owner).unwrap()
     }
 
     fn orders() -> TopicPartition {

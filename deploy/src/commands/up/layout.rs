@@ -272,7 +272,7 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<Cluster>, Failure>
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(broken(error.to_string())),
     };
-    let text = String::from_utf8(bytes).map_err(|_| broken("not a text".to_owned()))?;
+    let text = host::text_of(&bytes).map_err(|error| broken(error.to_string()))?;
     let pairs = parse_properties(&text).map_err(|error| broken(error.to_string()))?;
     let value = |key: &str| {
         pairs

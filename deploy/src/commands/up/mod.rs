@@ -135,7 +135,8 @@ async fn announce(plan: &Plan, access: &Access, nodes: &Nodes, style: Style) {
         Style::Json => say(&serving_json(plan, nodes).to_string()),
         Style::Text => {
             // As it was typed, so that the lines can be pasted.
-            let own = std::env::args().next().unwrap_or_else(|| "millrace".to_owned());
+            let own = std::env::args_os().next().unwrap_or_else(|| "millrace".into());
+            let own = own.to_string_lossy();
             let mut lines = serving_lines(plan, &own, &topics(access).await);
             if plan.password.is_some() {
                 lines.extend(match user::expect_let_in(plan).await {

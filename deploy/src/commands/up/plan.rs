@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use metadata::config::{
     BrokerSettings, ConfigError, ControllerSettings, NodeConfig, NodeId, Secret, Warning, environment_name,
-    render_property,
+    is_filled_in, render_property,
 };
 
 use super::args::UpArgs;
@@ -95,6 +95,11 @@ impl Node {
     /// Its configuration.
     pub fn config_path(&self) -> PathBuf {
         self.dir.join("server.properties")
+    }
+
+    /// Its log directory.
+    pub fn data(&self) -> PathBuf {
+        self.dir.join("data")
     }
 
     /// Whose certificate it shows, where it has one.
@@ -243,7 +248,7 @@ impl Plan {
             .map(|voter| format!("{}@{}", voter.id, voter.address))
             .collect();
         let copies = self.copies().to_string();
-        let (id, dir) = (node.id.to_string(), node.dir.join("data").display().to_string());
+        let (id, dir) = (node.id.to_string(), node.data().display().to_string());
         let mut pairs = vec![
             ("process.roles", node.role.word().to_owned()),
             ("node.id", id),
@@ -384,7 +389,10 @@ impl Plan {
             ));
         }
         for name in OWN_KEYS.map(environment_name) {
-            if environment.iter().any(|(given, _)| *given == name) {
+            if environment
+                .iter()
+                .any(|(given, value)| *given == name && is_filled_in(given, value))
+            {
                 errors.push(format!("{name}: unset it, for it would reach every node"));
             }
         }

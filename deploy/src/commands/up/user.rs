@@ -68,7 +68,7 @@ fn begun_with(plan: &Plan) -> Option<Secret> {
 
 fn text_of(path: PathBuf) -> Option<String> {
     let text = OsDisk.read_file(&path, FILE_BYTES_MAX).ok()?;
-    String::from_utf8(text).ok()
+    host::text_of(&text).ok()
 }
 
 /// What he logs in with.

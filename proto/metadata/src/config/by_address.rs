@@ -26,8 +26,8 @@ pub fn connections_by_address(text: &str) -> Result<BTreeMap<IpAddr, u32>, Confi
         })
         .collect::<Option<_>>()
         .ok_or_else(|| {
-            let allowed = "addresses, each with a number of connections, such as 10.0.0.7:100,10.0.0.8:50; names of hosts are not \
-                           looked up";
+            let allowed = "addresses, each with a number of connections up to 2147483647, such as 10.0.0.7:100,10.0.0.8:50; \
+                           names of hosts are not looked up";
             ConfigError::new(KEY, Some(text), Problem::OutOfRange, allowed)
         })
 }

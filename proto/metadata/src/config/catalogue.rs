@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use super::error::{ConfigError, Problem};
+use super::slips;
 use super::valid::Valid;
 use super::value::{Value, ValueType};
 
@@ -121,16 +122,27 @@ impl Key {
 
     /// The value that `text` gives this key; an error that says what is allowed where it is none.
     pub fn read(&self, text: &str) -> Result<Value, ConfigError> {
-        let refused = |problem| self.refused(text, problem, self.valid.sentence(self.value_type));
-        let value = self
-            .value_type
-            .parse(text)
-            .ok_or_else(|| refused(Problem::WrongType))?;
+        let refused = |problem, valid: &Valid| {
+            let slip = slips::taken_along(text).or_else(|| slips::spelling(text, self.value_type));
+            self.refused(
+                text,
+                problem,
+                slips::behind(&valid.sentence(self.value_type), slip),
+            )
+        };
+        let Some(value) = self.value_type.parse(text) else {
+            return Err(
+                match self.value_type.bounds().filter(|_| slips::is_whole_number(text)) {
+                    Some(bounds) => refused(Problem::OutOfRange, &self.valid.within(bounds)),
+                    None => refused(Problem::WrongType, &self.valid),
+                },
+            );
+        };
         // A default is right by definition, also where the validator would refuse it (`controller.quorum.voters`).
         if self.default.as_ref() == Some(&value) || self.valid.allows(&value) {
             return Ok(value);
         }
-        Err(refused(Problem::OutOfRange))
+        Err(refused(Problem::OutOfRange, &self.valid))
     }
 
     /// Why this key is not given `text`: the value of a secret is left out.

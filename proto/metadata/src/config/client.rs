@@ -9,7 +9,7 @@ use super::catalogue::{Scope, State, catalogue};
 use super::error::{ConfigError, Problem};
 use super::logins::login_of_client;
 use super::node::{promises_nothing, refused_protection};
-use super::properties::parse_properties;
+use super::properties::{UNFINISHED, parse_properties};
 use super::sasl::LoginSettings;
 use super::tls::{Reading, TlsSettings};
 use super::value::{Value, ValueType};
@@ -38,7 +38,11 @@ impl ClientSettings {
     pub fn read(text: &str) -> Result<ClientSettings, Vec<ConfigError>> {
         let syntax = |line| ConfigError::new(&format!("line {line}"), None, Problem::Syntax, UNFINISHED);
         let pairs = parse_properties(text).map_err(|error| vec![syntax(error.line)])?;
-        let told: BTreeMap<String, String> = pairs.into_iter().collect();
+        // Web pages indent with blanks that do not break; a key behind them would be passed over as some other tool's.
+        let trimmed = pairs
+            .into_iter()
+            .map(|(key, value)| (key.trim().to_owned(), value));
+        let told: BTreeMap<String, String> = trimmed.collect();
         let mut errors: Vec<ConfigError> = told.keys().filter_map(|key| misspelt(key)).collect();
         let bootstrap = bootstrap(&told, &mut errors);
         let protocol = protocol(&told, &mut errors);
@@ -60,8 +64,6 @@ impl ClientSettings {
         }
     }
 }
-
-const UNFINISHED: &str = "\\u needs four hexadecimal digits";
 
 /// What is wrong with a key that is about protection and does not exist.
 fn misspelt(key: &str) -> Option<ConfigError> {
@@ -104,7 +106,7 @@ fn bootstrap(told: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> 
                 BOOTSTRAP,
                 Some(entry),
                 Problem::WrongType,
-                "HOST:PORT, separated by commas",
+                "HOST:PORT, separated by commas; ports go up to 65535",
             )),
         }
     }

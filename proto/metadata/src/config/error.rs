@@ -74,15 +74,29 @@ impl fmt::Display for ConfigError {
 
 impl std::error::Error for ConfigError {}
 
-/// A key that Kafka knows and that does nothing here. Its display names it in one line.
+/// A key that does nothing here, or hardly what is meant. Its display names it in one line.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Warning {
     /// The key as it was given.
     pub key: String,
+    /// What is odd about its value; nothing where the key has no effect.
+    pub slip: Option<&'static str>,
+}
+
+impl Warning {
+    pub(super) fn without_effect(key: &str) -> Self {
+        Self {
+            key: key.to_owned(),
+            slip: None,
+        }
+    }
 }
 
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} is known to Kafka but has no effect here", self.key)
+        match self.slip {
+            Some(slip) => write!(f, "{}: {slip}", self.key),
+            None => write!(f, "{} is known to Kafka but has no effect here", self.key),
+        }
     }
 }

@@ -65,7 +65,7 @@ const INTER_BROKER_PROTOCOL: &str = "security.inter.broker.protocol";
 const BROKERS_LOG_IN_BY: &str = "sasl.mechanism.inter.broker.protocol";
 const LOG_IN_AT_CONTROLLERS_BY: &str = "sasl.mechanism.controller.protocol";
 const CLIENT_AUTH: &str = "ssl.client.auth";
-const SHAPE: &str = "NAME://host:port, separated by commas";
+const SHAPE: &str = "NAME://host:port, separated by commas; ports go up to 65535";
 
 /// The listeners of a broker and the name of the one that brokers use.
 pub(super) fn broker_listeners(

@@ -24,7 +24,7 @@ pub(super) fn metrics_listener(
     let given = config.text(KEY)?;
     let read = read(&given);
     if read.is_none() {
-        let allowed = "host:port, such as 127.0.0.1:9404";
+        let allowed = "host:port, such as 127.0.0.1:9404; ports go up to 65535";
         errors.push(ConfigError::new(KEY, Some(&given), Problem::WrongType, allowed));
     }
     read
@@ -88,7 +88,9 @@ mod tests {
     fn a_listener_that_is_no_address_is_refused() {
         for wrong in ["9404", "127.0.0.1", ":9404", "127.0.0.1:70000"] {
             let errors = BrokerSettings::from_config(&config("broker", Some(wrong))).unwrap_err();
-            let expected = format!("metrics.listener={wrong}: wrong type; host:port, such as 127.0.0.1:9404");
+            let expected = format!(
+                "metrics.listener={wrong}: wrong type; host:port, such as 127.0.0.1:9404; ports go up to 65535"
+            );
             assert_eq!(
                 errors.iter().map(ToString::to_string).collect::<Vec<_>>(),
                 [expected]

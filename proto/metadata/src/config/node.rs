@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use super::catalogue::{Key, Scope, State, catalogue, environment_name};
 use super::error::{ConfigError, Problem, Warning};
-use super::properties::parse_properties;
+use super::properties::{UNFINISHED, parse_properties};
 use super::sasl::{ENABLED, JAAS, SESSION, SaslMechanism};
+use super::slips::{self, is_filled_in};
 use super::value::{Value, ValueType};
 
 /// Where a value was given. A later one wins over an earlier one.
@@ -91,7 +92,7 @@ impl NodeConfig {
     }
 
     /// Lays the text of a file, variables of the environment and `--set` pairs over each other, the later the
-    /// stronger. Variables whose name does not begin with `MILLRACE_CONF_` are passed over.
+    /// stronger. Variables that are empty, or whose name does not begin with `MILLRACE_CONF_`, are passed over.
     ///
     /// # Errors
     /// Everything that is wrong, in the order of the keys: unknown keys, values of a wrong type or out of range,
@@ -107,15 +108,13 @@ impl NodeConfig {
             Ok(pairs) => told.extend(pairs.into_iter().map(|(key, value)| (key, (value, Origin::File)))),
             Err(error) => {
                 let at = format!("line {}", error.line);
-                errors.push(ConfigError::new(
-                    &at,
-                    None,
-                    Problem::Syntax,
-                    "\\u needs four hexadecimal digits",
-                ));
+                errors.push(ConfigError::new(&at, None, Problem::Syntax, UNFINISHED));
             }
         }
-        for (name, value) in env.iter().filter(|(name, _)| name.starts_with(PREFIX)) {
+        for (name, value) in env
+            .iter()
+            .filter(|(name, value)| name.starts_with(PREFIX) && is_filled_in(name, value))
+        {
             told.insert(key_of_variable(name), (value.clone(), Origin::Environment));
         }
         told.extend(
@@ -142,10 +141,17 @@ impl NodeConfig {
             State::Protection if !promises_nothing(key, &value) => {
                 return Err(refused_protection(key, &text));
             }
-            State::WithoutEffect => self.warnings.push(Warning { key: name.to_owned() }),
+            State::WithoutEffect => self.warnings.push(Warning::without_effect(name)),
             // Like Kafka, nodes read it for one way to log in at one listener.
-            State::Served if key.name == JAAS => self.warnings.push(Warning { key: name.to_owned() }),
-            State::Protection | State::Served => {}
+            State::Served if key.name == JAAS => self.warnings.push(Warning::without_effect(name)),
+            State::Protection | State::Served => {
+                // Not refused: Java takes it so, and a directory of such a name may hold data.
+                let slip = slips::taken_along(&text).filter(|_| !key.sensitive);
+                self.warnings.extend(slip.map(|_| Warning {
+                    key: name.to_owned(),
+                    slip,
+                }));
+            }
         }
         self.given.insert(key.name, Given { text, value, origin });
         Ok(())
@@ -162,7 +168,7 @@ impl NodeConfig {
                     ..error
                 })?;
                 if key.name == JAAS && mechanism.is_none() {
-                    self.warnings.push(Warning { key: name.to_owned() });
+                    self.warnings.push(Warning::without_effect(name));
                 }
                 let listener = listener.to_ascii_lowercase();
                 self.of_listeners.insert((listener, mechanism, key.name), value);
@@ -176,7 +182,7 @@ impl NodeConfig {
                 return Err(misplaced(name, key));
             }
             if key.is_some() {
-                self.warnings.push(Warning { key: name.to_owned() });
+                self.warnings.push(Warning::without_effect(name));
                 return Ok(());
             }
         }
@@ -185,7 +191,7 @@ impl NodeConfig {
             return Err(ConfigError::new(name, None, Problem::Protection, allowed));
         }
         if OF_PLUGINS.iter().any(|prefix| name.starts_with(prefix)) {
-            self.warnings.push(Warning { key: name.to_owned() });
+            self.warnings.push(Warning::without_effect(name));
             return Ok(());
         }
         let allowed = catalogue().nearest(Scope::Node, name).map_or_else(
@@ -209,7 +215,10 @@ impl NodeConfig {
             ["controller"] => self.role = Role::Controller,
             [] if wrong(errors, "process.roles") => {
                 let about = errors.iter_mut().filter(|error| error.key == "process.roles");
-                about.for_each(|error| "broker or controller".clone_into(&mut error.allowed));
+                for error in about {
+                    let slip = error.value.as_deref().and_then(slips::taken_along);
+                    error.allowed = slips::behind("broker or controller", slip);
+                }
             }
             [] => errors.push(ConfigError::missing(
                 "process.roles",
@@ -267,7 +276,7 @@ impl NodeConfig {
         self.node_id
     }
 
-    /// The keys that were given although they do nothing here, each once.
+    /// The keys that were given although they do nothing here, or hardly what is meant, each once.
     pub fn warnings(&self) -> &[Warning] {
         &self.warnings
     }

@@ -14,6 +14,12 @@ the later wins. The variable of a key is `MILLRACE_CONF_` and the key in capital
 `MILLRACE_CONF_NODE_ID` is `node.id`. No key has `_` or `-` in it, so the name is never ambiguous; keys of a single
 listener (`listener.name.…`) have no variable.
 
+An empty variable is no value. The one exception is that of `ssl.endpoint.identification.algorithm`, which only an
+empty value switches off.
+
+The file may be saved as UTF-8, UTF-16 or Latin-1 (Windows-1252), with a byte order mark or without, with any line ends.
+As in Java, quotes and a `#` behind a value belong to the value; that is refused or warned of.
+
 An unknown key, a value of a wrong type or out of range, and a protection that is not given yet end the start with exit
 code 2 and one line: key, value, what is allowed. A key without effect earns one warning.
 

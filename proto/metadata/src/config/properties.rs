@@ -5,6 +5,10 @@
 
 use std::fmt;
 
+/// What is wrong where there is a [`PropertiesError`].
+pub(super) const UNFINISHED: &str =
+    "\\u needs four hexadecimal digits; a backslash, as in a path, is written twice";
+
 /// A `\u` that is not followed by four hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PropertiesError {
@@ -14,7 +18,7 @@ pub struct PropertiesError {
 
 impl fmt::Display for PropertiesError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: \\u needs four hexadecimal digits", self.line)
+        write!(f, "line {}: {UNFINISHED}", self.line)
     }
 }
 

@@ -146,6 +146,16 @@ impl Valid {
         }
     }
 
+    /// The same, with the bounds of a type where it has none of its own.
+    pub(super) fn within(&self, (least, most): (i64, i64)) -> Self {
+        let (low, high, also) = match self {
+            Self::Integers { low, high, also } => (*low, *high, *also),
+            _ => (least, None, None),
+        };
+        let high = high.or(Some(most));
+        Self::Integers { low, high, also }
+    }
+
     /// What is allowed, as the end of a sentence.
     pub fn sentence(&self, value_type: ValueType) -> String {
         match self {

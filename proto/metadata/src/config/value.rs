@@ -58,14 +58,24 @@ impl ValueType {
         }
     }
 
+    /// The smallest and the largest, of whole numbers.
+    pub(super) const fn bounds(self) -> Option<(i64, i64)> {
+        match self {
+            Self::Short => Some((i16::MIN as i64, i16::MAX as i64)),
+            Self::Int => Some((i32::MIN as i64, i32::MAX as i64)),
+            Self::Long => Some((i64::MIN, i64::MAX)),
+            _ => None,
+        }
+    }
+
     /// What a text must be to be of this type, as the end of a sentence.
     pub(super) const fn article(self) -> &'static str {
         match self {
             Self::Boolean => "true or false",
             Self::Text => "a text",
-            Self::Int => "a whole number of 32 bits",
-            Self::Short => "a whole number of 16 bits",
-            Self::Long => "a whole number of 64 bits",
+            Self::Int => "a whole number up to 2147483647",
+            Self::Short => "a whole number up to 32767",
+            Self::Long => "a whole number up to 9223372036854775807",
             Self::Double => "a number",
             Self::List => "a list separated by commas",
             Self::Class => "the name of a class",

@@ -38,7 +38,7 @@ pub(super) fn voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<
                 VOTERS,
                 Some(&entry),
                 Problem::WrongType,
-                "id@host:port, separated by commas",
+                "id@host:port, separated by commas; ids go up to 2147483647, ports to 65535",
             ));
             continue;
         };
@@ -106,7 +106,7 @@ pub(super) fn servers(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec
                 SERVERS,
                 Some(&entry),
                 Problem::WrongType,
-                "host:port, separated by commas",
+                "host:port, separated by commas; ports go up to 65535",
             )),
         }
     }
@@ -124,8 +124,9 @@ fn read_voter(entry: &str) -> Option<Voter> {
     })
 }
 
-/// A host, without the brackets of an IPv6 address, and a port other than 0.
+/// A host, without the brackets of an IPv6 address, and a port other than 0. A listener's name may stand in front.
 fn host_and_port(address: &str) -> Option<(String, u16)> {
+    let address = address.split_once("://").map_or(address, |(_, address)| address);
     let (host, port) = address.rsplit_once(':')?;
     let host = without_brackets(host)?;
     let port: u16 = port.parse().ok().filter(|port| *port != 0)?;

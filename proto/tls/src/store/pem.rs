@@ -19,14 +19,16 @@ struct Block<'a> {
 }
 
 pub(super) fn is_pem(bytes: &[u8]) -> bool {
-    bytes
-        .windows(BEGIN.len())
-        .any(|window| window == BEGIN.as_bytes())
+    text_of(bytes).contains(BEGIN)
+}
+
+/// Around the blocks may be anything, in any encoding.
+fn text_of(bytes: &[u8]) -> String {
+    host::text_of(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into())
 }
 
 pub(super) fn read(place: &Place, bytes: &[u8], key_password: Option<&Secret>) -> Result<Contents, TlsError> {
-    // Around the blocks may be anything, in any encoding.
-    let text = String::from_utf8_lossy(bytes);
+    let text = text_of(bytes);
     let mut certificates = Vec::new();
     let mut keys = Vec::new();
     for block in blocks(place, &text)? {

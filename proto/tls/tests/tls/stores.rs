@@ -51,7 +51,12 @@ fn pem_is_read_as_people_paste_it() {
         )));
         let desk = Desk::new();
         let path = desk.write("own.pem", text);
-        let trust = desk.write("trust.pem", root.pem());
+        // As `>` of PowerShell saves it.
+        let wide: Vec<u8> = format!("\u{feff}{}", root.pem())
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect();
+        let trust = desk.write("trust.pem", wide);
         assert!(works(&stores(
             file(&path, StoreType::Pem, ""),
             file(&trust, StoreType::Pem, "")

@@ -76,7 +76,7 @@ fn brokers_are_named_as_kafkas_clients_take_them() {
     assert_eq!(named, ["a 1", "::1 2", "::1 3", "b.example. 4", "fe80::1%eth0 5"]);
     assert_eq!(
         refused("bootstrap.servers=a:1,b"),
-        ["bootstrap.servers=b: wrong type; HOST:PORT, separated by commas"]
+        ["bootstrap.servers=b: wrong type; HOST:PORT, separated by commas; ports go up to 65535"]
     );
 }
 
@@ -108,7 +108,10 @@ fn what_is_not_spoken_is_refused_with_the_reason() {
             "security.protocol=SSL\nssl.engine.factory.class=a.b.C",
             "ssl.engine.factory.class=a.b.C: refused; it promises something that Millrace does not give yet; take it out",
         ),
-        ("a=\\u12", "line 1: unreadable; \\u needs four hexadecimal digits"),
+        (
+            "a=\\u12",
+            "line 1: unreadable; \\u needs four hexadecimal digits; a backslash, as in a path, is written twice",
+        ),
     ] {
         assert_eq!(refused(text), [told], "{text}");
     }

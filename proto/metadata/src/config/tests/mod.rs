@@ -12,6 +12,7 @@ mod properties;
 mod recorded;
 mod resolve;
 mod roles;
+mod slips;
 mod tls;
 mod topics;
 

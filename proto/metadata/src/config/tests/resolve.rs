@@ -168,7 +168,7 @@ fn a_broken_escape_names_its_line() {
     let errors = NodeConfig::resolve(Some("process.roles=broker\nnode.id=\\u12\n"), &[], &[]).unwrap_err();
     assert_eq!(
         errors[0].to_string(),
-        "line 2: unreadable; \\u needs four hexadecimal digits"
+        "line 2: unreadable; \\u needs four hexadecimal digits; a backslash, as in a path, is written twice"
     );
 }
 
@@ -210,6 +210,7 @@ fn every_key_without_effect_is_taken_with_one_warning() {
         assert_eq!(
             node.warnings(),
             [Warning {
+                slip: None,
                 key: key.name.to_owned()
             }]
         );
@@ -271,6 +272,7 @@ fn keys_of_one_listener_are_warned_about_or_refused_like_the_key_itself() {
     assert_eq!(
         node.warnings(),
         [Warning {
+            slip: None,
             key: "listener.name.plaintext.max.connections".to_owned()
         }]
     );

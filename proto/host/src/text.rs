@@ -1,0 +1,101 @@
+//! Text as editors and shells save it: UTF-8 with or without a byte order mark, UTF-16, Latin-1.
+//!
+//! Must not: know what a text is about.
+
+use std::io;
+
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+
+/// The encoding that the beginning of a text shows, and the length of its byte order mark.
+///
+/// # Errors
+/// `InvalidData` for UTF-32.
+pub fn encoding_of(beginning: &[u8]) -> io::Result<Option<(&'static Encoding, usize)>> {
+    if beginning.starts_with(b"\xff\xfe\0\0") || beginning.starts_with(b"\0\0\xfe\xff") {
+        return Err(unreadable("it is saved as UTF-32"));
+    }
+    // Without a mark UTF-16 shows by the zero beside each Latin letter.
+    let is_letter = |unit: u16| matches!(unit, 9 | 10 | 13 | 0x20..=0x7e | 0xa0..=0xff);
+    let units = beginning.as_chunks().0;
+    let reads_as = |read: fn([u8; 2]) -> u16| {
+        3 <= units.len() && units.iter().take(8).all(|unit| is_letter(read(*unit)))
+    };
+    Ok(Encoding::for_bom(beginning)
+        .or_else(|| reads_as(u16::from_le_bytes).then_some((UTF_16LE, 0)))
+        .or_else(|| reads_as(u16::from_be_bytes).then_some((UTF_16BE, 0))))
+}
+
+/// What was typed.
+///
+/// # Errors
+/// `InvalidData` with the cause.
+pub fn text_of(bytes: &[u8]) -> io::Result<String> {
+    let text: String = match encoding_of(bytes)? {
+        Some((encoding, mark)) if encoding != UTF_8 => encoding
+            .decode_without_bom_handling_and_without_replacement(&bytes[mark..])
+            .ok_or_else(|| unreadable("it begins as UTF-16 and does not go on so"))?
+            .into(),
+        // Line by line: a file may be put together of several, or have been through several editors.
+        _ => bytes
+            .split_inclusive(|byte| matches!(byte, b'\n' | b'\r'))
+            .map(line_of)
+            .collect(),
+    };
+    match text.contains('\0') {
+        true => Err(unreadable(
+            "it has zero bytes: it is no text, or is UTF-16 in parts or without a byte order mark",
+        )),
+        false => Ok(text),
+    }
+}
+
+fn line_of(bytes: &[u8]) -> std::borrow::Cow<'_, str> {
+    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+    // Latin-1, with the letters that Windows adds to it.
+    str::from_utf8(bytes).map_or_else(|_| WINDOWS_1252.decode_without_bom_handling(bytes).0, Into::into)
+}
+
+fn unreadable(why: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("{why}; save it as UTF-8"))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    #[test]
+    fn each_line_is_read_as_it_was_saved() {
+        let mixed = b"# Gr\xf6\xdfe, 5 \x80\r\nrack=Z\xc3\xbcrich\n\xef\xbb\xbfb=c";
+        assert_eq!(text_of(mixed).unwrap(), "# Größe, 5 €\r\nrack=Zürich\nb=c");
+    }
+
+    #[test]
+    fn what_cannot_be_read_is_called_by_its_name() {
+        for (bytes, name) in [
+            (&b"\xff\xfe\0\0a\0\0\0"[..], "UTF-32"),
+            (b"\xff\xfea\0b", "UTF-16"),
+            // What `>>` of PowerShell makes of a file.
+            (b"node.id=1\na\0=\0b\0", "UTF-16 in parts"),
+        ] {
+            assert!(text_of(bytes).unwrap_err().to_string().contains(name), "{name}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_text_reads_back_from_each_form_of_unicode(text in "[a-z#ü ]{8}[^\0\u{feff}]*", mark in "\u{feff}?") {
+            let saved = format!("{mark}{text}");
+            prop_assert_eq!(&text_of(saved.as_bytes()).unwrap(), &text);
+            for order in [u16::to_le_bytes, u16::to_be_bytes] {
+                let bytes: Vec<u8> = saved.encode_utf16().flat_map(order).collect();
+                prop_assert_eq!(&text_of(&bytes).unwrap(), &text);
+            }
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! What people write and do not mean.
+
+use super::{broker, pairs};
+use crate::config::{ClientSettings, NodeConfig, Problem, Scope, catalogue};
+
+#[test]
+fn every_whole_number_that_is_too_large_is_told_the_largest_that_is_taken() {
+    let keys = [Scope::Node, Scope::Topic]
+        .into_iter()
+        .flat_map(|scope| catalogue().keys(scope));
+    for key in keys.filter(|key| key.value_type.bounds().is_some()) {
+        let error = key.read("99999999999999999999").unwrap_err();
+        assert_eq!(error.problem, Problem::OutOfRange);
+        let largest = error
+            .allowed
+            .split(" to ")
+            .nth(1)
+            .unwrap()
+            .split(',')
+            .next()
+            .unwrap();
+        assert!(key.read(largest).is_ok(), "{error}");
+        assert!(
+            key.read(&(largest.parse::<i128>().unwrap() + 1).to_string())
+                .is_err(),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn a_refusal_names_the_habit_behind_it() {
+    let spelt = ["1,000", "1.000", "1e6", "1GB", "1\u{a0}000", "１２"]
+        .map(|text| ("log.retention.bytes", text, "digits 0 to 9 only"));
+    let others = [
+        ("log.cleaner.min.cleanable.ratio", "0,5", "as in 0.5"),
+        ("num.partitions", "3 # for now", "a line of its own"),
+        ("compression.type", "\"zstd\"", "quotes"),
+        ("process.roles", "“broker”", "quotes"),
+    ];
+    for (key, text, words) in spelt.into_iter().chain(others) {
+        let said = broker(&[(key, text)]).unwrap_err()[0].to_string();
+        assert!(said.contains(words), "{said}");
+    }
+}
+
+#[test]
+fn quotes_around_a_text_are_kept_and_warned_of() {
+    let node = broker(&[("broker.rack", "\"a\"")]).unwrap();
+    assert_eq!(node.text("broker.rack").unwrap(), "\"a\"");
+    assert_eq!(
+        node.warnings()[0].to_string(),
+        "broker.rack: quotes count as part of the value"
+    );
+}
+
+#[test]
+fn an_empty_variable_is_a_value_only_for_the_check_of_host_names() {
+    let empty = pairs(&[
+        ("MILLRACE_CONF_BROKER_RACK", ""),
+        ("MILLRACE_CONF_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM", ""),
+    ]);
+    let node = NodeConfig::resolve(
+        Some("process.roles=broker\nnode.id=1\nbroker.rack=a"),
+        &empty,
+        &[],
+    )
+    .unwrap();
+    assert_eq!(node.text("broker.rack").unwrap(), "a");
+    assert_eq!(node.text("ssl.endpoint.identification.algorithm"), None);
+}
+
+/// It spoke plain text.
+#[test]
+fn a_line_from_a_web_page_protects_a_client() {
+    assert!(
+        ClientSettings::read("\u{a0}\u{a0}security.protocol=SSL")
+            .unwrap()
+            .tls
+            .is_some()
+    );
+}
