@@ -26,8 +26,12 @@ impl FromStr for Address {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let bad = || format!("{text:?} is not HOST:PORT");
-        let (host, port) = text.trim().rsplit_once(':').ok_or_else(bad)?;
+        let bad = || format!("{text:?} is not HOST:PORT, with a port from 1 to 65535");
+        // As it stands in advertised.listeners, in controller.quorum.voters, or in a browser.
+        let text = text.split_once("://").map_or(text, |(_, address)| address).trim();
+        let voter = text.split_once('@').filter(|(id, _)| id.parse::<i32>().is_ok());
+        let text = voter.map_or(text, |(_, address)| address);
+        let (host, port) = text.trim_end_matches('/').rsplit_once(':').ok_or_else(bad)?;
         let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let host = bare.unwrap_or(host);
         let unclear = bare.is_none() && host.contains(':');
@@ -63,6 +67,19 @@ mod tests {
             "[fe80::1%eth0]:9092",
         ] {
             assert_eq!(text.parse::<Address>().unwrap().to_string(), text);
+        }
+    }
+
+    #[test]
+    fn an_address_may_be_copied_from_a_configuration() {
+        for text in [
+            "PLAINTEXT://a:1",
+            "SASL_SSL://a:1",
+            "http://a:1/",
+            "101@a:1",
+            " a:1\r\n",
+        ] {
+            assert_eq!(text.parse::<Address>().unwrap().to_string(), "a:1");
         }
     }
 

@@ -1,6 +1,6 @@
 //! The command line.
 
-use clap::{Parser, Subcommand};
+use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::address::Address;
 use crate::commands::acl::AclCommand;
@@ -32,12 +32,33 @@ pub struct Cli {
     pub json: bool,
 }
 
+impl Cli {
+    /// What this process was begun with. Ends it where that is not understood.
+    pub fn of_this_process() -> Self {
+        Self::from_arg_matches(&lenient(Self::command()).get_matches()).unwrap_or_else(|error| error.exit())
+    }
+}
+
+/// In all options an empty variable is no value, and a negative number is one.
+fn lenient(command: clap::Command) -> clap::Command {
+    let option = |option: Arg| {
+        let takes_values = option.get_action().takes_values();
+        let option = option.allow_negative_numbers(takes_values);
+        let is_empty = |name| std::env::var_os(name).is_some() && host::variable(name).is_none();
+        match option.get_env().is_some_and(is_empty) {
+            true => option.env(None),
+            false => option,
+        }
+    };
+    command.mut_args(option).mut_subcommands(lenient)
+}
+
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Start a cluster on this machine and stay until Ctrl-C.
     Up(UpArgs),
-    /// Create, list, describe and delete topics.
+    /// Create, list, describe, alter and delete topics.
     Topic {
         /// Which of them.
         #[command(subcommand)]
@@ -59,7 +80,7 @@ pub enum Command {
         #[command(subcommand)]
         command: AclCommand,
     },
-    /// List and describe consumer groups.
+    /// List, describe and delete consumer groups, and reset their offsets.
     Group {
         /// Which of them.
         #[command(subcommand)]
@@ -126,12 +147,11 @@ mod tests {
     use super::*;
     use crate::cluster::offsets::Place;
     use crate::commands::config::target::Target;
-    use clap::CommandFactory as _;
     use std::path::PathBuf;
 
     #[test]
     fn the_command_line_is_well_formed() {
-        Cli::command().debug_assert();
+        lenient(Cli::command()).debug_assert();
     }
 
     #[test]
@@ -171,7 +191,10 @@ mod tests {
             panic!("list is list")
         };
         assert_eq!(
-            at.bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            crate::typed::all(&at.bootstrap)
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>(),
             ["a:1", "[::1]:2"]
         );
         assert!(cli.json);

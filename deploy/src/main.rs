@@ -2,9 +2,8 @@
 
 use std::process::ExitCode;
 
-use clap::Parser as _;
 use millrace::args::Cli;
 
 fn main() -> ExitCode {
-    millrace::run::run(&Cli::parse())
+    millrace::run::run(&Cli::of_this_process())
 }

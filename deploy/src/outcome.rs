@@ -20,7 +20,7 @@ pub enum ClientError {
         reason: String,
     },
     /// The connection broke or stayed silent.
-    #[error("{address} did not answer {api}: {reason}{}", who_else(*.api))]
+    #[error("{address} did not answer {api}: {reason}{}{}", if_a_change(*.api), who_else(*.api))]
     NoAnswer {
         /// Who was asked.
         address: Address,
@@ -29,6 +29,9 @@ pub enum ClientError {
         /// What happened.
         reason: String,
     },
+    /// The protocol has no room for it, as for a name that is too long.
+    #[error("this cannot be sent: {0}")]
+    Unsendable(String),
     /// The broker has no version of this API that we speak.
     #[error("{address} does not serve {api} in a version that this command speaks")]
     NotServed {
@@ -39,10 +42,34 @@ pub enum ClientError {
     },
 }
 
+/// What must be said of a change that got no answer in time.
+pub const STILL_OPEN: &str = "; the change may be made all the same, also later: look before you repeat it";
+
+const fn if_a_change(api: ApiKey) -> &'static str {
+    match api {
+        ApiKey::CreateTopics
+        | ApiKey::CreatePartitions
+        | ApiKey::DeleteTopics
+        | ApiKey::IncrementalAlterConfigs
+        | ApiKey::AlterPartitionReassignments
+        | ApiKey::ElectLeaders
+        | ApiKey::UnregisterBroker
+        | ApiKey::AddRaftVoter
+        | ApiKey::RemoveRaftVoter
+        | ApiKey::CreateAcls
+        | ApiKey::DeleteAcls
+        | ApiKey::DeleteGroups
+        | ApiKey::OffsetCommit
+        | ApiKey::OffsetDelete => STILL_OPEN,
+        _ => "",
+    }
+}
+
 /// Who else has to do with an answer that does not come, and who knows more.
 pub const fn who_else(api: ApiKey) -> &'static str {
     match api {
         ApiKey::CreateTopics
+        | ApiKey::CreatePartitions
         | ApiKey::DeleteTopics
         | ApiKey::IncrementalAlterConfigs
         | ApiKey::AlterPartitionReassignments
@@ -91,6 +118,14 @@ impl Failure {
             Self::No => 3,
             Self::ReaderGone => 141,
         }
+    }
+
+    /// Whether a broker is away or silent, which may pass.
+    pub const fn is_passing(&self) -> bool {
+        matches!(
+            self,
+            Self::Client(ClientError::Unreachable(_) | ClientError::NoAnswer { .. })
+        )
     }
 
     /// A failure of the machine that a person can do something about.

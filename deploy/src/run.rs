@@ -21,7 +21,12 @@ pub fn run(cli: &Cli) -> ExitCode {
         .enable_all()
         .build();
     let ended = match runtime {
-        Ok(runtime) => runtime.block_on(to_its_end(&cli.command, style)),
+        Ok(runtime) => {
+            let ended = runtime.block_on(to_its_end(&cli.command, style));
+            // A name that is still being resolved must not hold the end up.
+            runtime.shutdown_timeout(std::time::Duration::from_secs(1));
+            ended
+        }
         Err(error) => Err(Failure::machine("no threads to run on", &error)),
     };
     let code = match ended {

@@ -9,7 +9,7 @@ use wire::messages::delete_acls::DeleteAclsFilter;
 use wire::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 
 use super::client::Client;
-use super::refusal::refuse;
+use super::refusal::{refuse, refuse_change};
 use crate::outcome::Failure;
 
 /// "Any" as a type, an operation or a permission, and as a way to compare names.
@@ -103,7 +103,7 @@ pub async fn create(client: &mut Client, acls: &[Acl]) -> Result<Results<()>, Fa
     let (_, answer) = client.ask(3, &question).await?;
     let result = answer.results.iter();
     Ok(result
-        .map(|one| refuse(one.error_code, one.error_message.as_deref(), WHAT))
+        .map(|one| refuse_change(one.error_code, one.error_message.as_deref(), WHAT))
         .collect())
 }
 
@@ -119,9 +119,9 @@ pub async fn delete(client: &mut Client, filters: &[AclFilter]) -> Result<Result
     let mut results = Vec::new();
     for result in answer.filter_results {
         let mut removed = Vec::new();
-        let mut refused = refuse(result.error_code, result.error_message.as_deref(), WHAT);
+        let mut refused = refuse_change(result.error_code, result.error_message.as_deref(), WHAT);
         for acl in result.matching_acls {
-            let one = refuse(acl.error_code, acl.error_message.as_deref(), WHAT);
+            let one = refuse_change(acl.error_code, acl.error_message.as_deref(), WHAT);
             refused = refused.and(one);
             let pattern = (acl.resource_type, acl.pattern_type);
             let words = (acl.operation, acl.permission_type);

@@ -284,7 +284,7 @@ pub async fn controllers(
             .iter()
             .flat_map(|result| &result.configs)
             .find_map(|config| config.value.as_ref().filter(|value| !value.is_empty()));
-        let address = |voter: &str| voter.rsplit('@').next()?.parse().ok();
+        let address = |voter: &str| voter.parse().ok();
         let addresses: Vec<Address> = voters
             .into_iter()
             .flat_map(|text| text.split(',').filter_map(address))

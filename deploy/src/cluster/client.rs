@@ -227,7 +227,7 @@ impl Client {
         let answer = Waiting::begin().during(why, turn).await;
         answer
             .map(|answer| (version, answer))
-            .map_err(|reason| self.no_answer::<R>(reason))
+            .map_err(|reason| self.no_answer(version, question, reason))
     }
 
     /// Sends what is never answered: a Produce with acks=0.
@@ -240,7 +240,7 @@ impl Client {
             Ok(()) => self.send(version, message).await.map(drop),
             Err(why) => Err(why.into()),
         };
-        sent.map_err(|reason| self.no_answer::<R>(reason))
+        sent.map_err(|reason| self.no_answer(version, message, reason))
     }
 
     fn spoken<R: Request>(&self, newest: i16) -> Result<ApiVersion, ClientError> {
@@ -251,7 +251,11 @@ impl Client {
             })
     }
 
-    fn no_answer<R: Request>(&self, reason: String) -> ClientError {
+    fn no_answer<R: Request>(&self, version: ApiVersion, question: &R, reason: String) -> ClientError {
+        // Asking again would not help.
+        if let Err(error) = frame::request(version, CorrelationId(0), None, question) {
+            return ClientError::Unsendable(error.to_string());
+        }
         ClientError::NoAnswer {
             address: self.address.clone(),
             api: R::KEY,

@@ -1,8 +1,9 @@
-//! What a group has committed.
+//! What a group has committed, and how it commits.
 
 use std::collections::BTreeMap;
 
 use wire::messages::OffsetFetchRequest;
+use wire::messages::offset_commit::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::offset_fetch::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics, OffsetFetchResponse,
 };
@@ -23,15 +24,35 @@ pub struct Committed {
     pub offset: i64,
 }
 
-/// The offsets that a group committed, of these partitions or of all; partitions without one are left out.
+/// The newest version of OffsetFetch and OffsetCommit that names topics.
+pub const BY_NAME: i16 = 9;
+
+/// The offsets that a group committed; partitions without one are left out.
 ///
 /// # Errors
 /// When the coordinator cannot be asked or refuses.
-pub async fn offsets(
-    cluster: &mut Cluster,
-    group: &str,
-    wanted: Option<&BTreeMap<String, Vec<i32>>>,
-) -> Result<Vec<Committed>, Failure> {
+pub async fn offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<Committed>, Failure> {
+    let asked = coordinator::ask(cluster, group, BY_NAME, &question(group, None), code).await?;
+    told(asked.version, asked.answer, group)
+}
+
+/// A topic's part of a commit.
+pub fn to_commit(topic: &str, offsets: impl IntoIterator<Item = (i32, i64)>) -> OffsetCommitRequestTopic {
+    let partition = |(partition_index, committed_offset)| OffsetCommitRequestPartition {
+        partition_index,
+        committed_offset,
+        committed_metadata: Some(String::new()),
+        ..Default::default()
+    };
+    OffsetCommitRequestTopic {
+        name: topic.to_owned(),
+        partitions: offsets.into_iter().map(partition).collect(),
+        ..Default::default()
+    }
+}
+
+/// For these partitions, or for all.
+pub fn question(group: &str, wanted: Option<&BTreeMap<String, Vec<i32>>>) -> OffsetFetchRequest {
     let old = |(name, partitions): (&String, &Vec<i32>)| OffsetFetchRequestTopic {
         name: name.clone(),
         partition_indexes: partitions.clone(),
@@ -41,7 +62,7 @@ pub async fn offsets(
         partition_indexes: partitions.clone(),
         ..Default::default()
     };
-    let question = OffsetFetchRequest {
+    OffsetFetchRequest {
         group_id: group.to_owned(),
         topics: wanted.map(|wanted| wanted.iter().map(old).collect()),
         groups: vec![OffsetFetchRequestGroup {
@@ -50,16 +71,26 @@ pub async fn offsets(
             ..Default::default()
         }],
         require_stable: false,
-    };
-    let code = |version: ApiVersion, answer: &OffsetFetchResponse| match answer.groups.first() {
-        Some(group) if 8 <= version.0 => group.error_code,
-        _ => answer.error_code,
-    };
-    let asked = coordinator::ask(cluster, group, 9, &question, code).await?;
-    told(asked.version, asked.answer, group)
+    }
 }
 
-fn told(version: ApiVersion, answer: OffsetFetchResponse, group: &str) -> Result<Vec<Committed>, Failure> {
+/// What an answer says of the whole group.
+pub fn code(version: ApiVersion, answer: &OffsetFetchResponse) -> ErrorCode {
+    match answer.groups.first() {
+        Some(group) if 8 <= version.0 => group.error_code,
+        _ => answer.error_code,
+    }
+}
+
+/// The offsets in an answer.
+///
+/// # Errors
+/// When it is a refusal.
+pub fn told(
+    version: ApiVersion,
+    answer: OffsetFetchResponse,
+    group: &str,
+) -> Result<Vec<Committed>, Failure> {
     let what = format!("offsets of {group}");
     let mut answered: Vec<(&str, i32, i64, ErrorCode)> = Vec::new();
     if version.0 < 8 {

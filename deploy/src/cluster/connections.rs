@@ -1,16 +1,23 @@
 //! A cluster as clients that move records see it: who leads which partition, and one connection to each broker.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
+use std::time::Duration;
 
+use futures::future::{Either, select};
+use tokio::time::timeout;
 use wire::messages::MetadataRequest;
 use wire::messages::metadata::{MetadataRequestTopic, MetadataResponse, MetadataResponseTopic};
-use wire::{ErrorCode, Uuid};
+use wire::{ApiVersion, ErrorCode, Request, Uuid};
 
 use super::access::Access;
 use super::client::Client;
 use super::refusal::refuse;
 use crate::address::Address;
 use crate::outcome::{ClientError, Failure};
+
+/// How long one broker is waited for alone, with a question that every broker can answer.
+const HEAD_START: Duration = Duration::from_millis(500);
 
 /// A topic and the leaders of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,6 +31,11 @@ pub struct Topic {
 }
 
 impl Topic {
+    /// Who leads a partition.
+    pub fn leader(&self, partition: i32) -> Option<i32> {
+        self.leaders.get(&partition).copied().flatten()
+    }
+
     /// Whether it has this partition.
     ///
     /// # Errors
@@ -90,7 +102,7 @@ impl Cluster {
         if topic.error_code != ErrorCode::LEADER_NOT_AVAILABLE {
             refuse(topic.error_code, None, name)?;
         }
-        Ok(described(name, topic))
+        Ok(described(name, topic, &self.brokers))
     }
 
     /// Asks who is there, and about these topics.
@@ -107,17 +119,7 @@ impl Cluster {
             allow_auto_topic_creation: false,
             ..Default::default()
         };
-        let answer = match self.first.ask(12, &question).await {
-            Ok((_, answer)) => answer,
-            Err(ClientError::NotServed { address, api }) => {
-                return Err(ClientError::NotServed { address, api }.into());
-            }
-            // Whoever was asked may have died; somebody else knows as well.
-            Err(_) => {
-                self.first = Client::connect(&self.access.to(self.known())).await?;
-                self.first.ask(12, &question).await?.1
-            }
-        };
+        let (_, answer) = self.ask_any(12, &question).await?;
         for broker in &answer.brokers {
             if let Ok(port) = u16::try_from(broker.port) {
                 let host = broker.host.clone();
@@ -127,6 +129,38 @@ impl Cluster {
         Ok(answer)
     }
 
+    /// Asks what every broker can answer, and may be asked twice. Where the usual one is gone or silent, another takes its place.
+    ///
+    /// # Errors
+    /// When none answers.
+    pub async fn ask_any<R: Request>(
+        &mut self,
+        newest: i16,
+        question: &R,
+    ) -> Result<(ApiVersion, R::Response), ClientError> {
+        let others = self.access.to(self.known());
+        let elsewhere = pin!(async {
+            let mut other = Client::connect(&others).await?;
+            other.ask(newest, question).await.map(|answer| (other, answer))
+        });
+        let (other, answer) = {
+            let mut usual = pin!(self.first.ask(newest, question));
+            let sooner = match timeout(HEAD_START, &mut usual).await {
+                Ok(answer) => Either::Left((answer, elsewhere)),
+                Err(_) => select(usual, elsewhere).await,
+            };
+            match sooner {
+                Either::Left((Err(ClientError::NoAnswer { .. }), elsewhere)) => elsewhere.await?,
+                Either::Left((answer, _)) => return answer,
+                Either::Right((Ok(found), _)) => found,
+                Either::Right((Err(_), usual)) => return usual.await,
+            }
+        };
+        self.first = other;
+        Ok(answer)
+    }
+
+    /// Where brokers are; the usual one last.
     fn known(&self) -> Vec<Address> {
         let mut all = self.access.brokers.clone();
         all.extend(
@@ -135,24 +169,30 @@ impl Cluster {
                 .filter(|one| !self.access.brokers.contains(one))
                 .cloned(),
         );
+        all.sort_by_key(|one| one == self.first.address());
         all
     }
 
-    /// The connection to a broker, to be given back with [`Cluster::give_back`] when it still serves.
+    /// The connection to a broker, to be given back with [`Cluster::give_back`] when it still serves. Several can be waited for
+    /// at once.
     ///
     /// # Errors
     /// When the broker is unknown or cannot be reached.
-    pub async fn take(&mut self, broker: i32) -> Result<Client, Failure> {
-        if let Some(client) = self.open.remove(&broker) {
-            return Ok(client);
+    pub fn take(&mut self, broker: i32) -> impl Future<Output = Result<Client, Failure>> + use<> {
+        let open = self.open.remove(&broker);
+        let access = self
+            .brokers
+            .get(&broker)
+            .map(|address| self.access.to(vec![address.clone()]));
+        async move {
+            match (open, access) {
+                (Some(client), _) => Ok(client),
+                (None, Some(access)) => Ok(Client::connect(&access).await?),
+                (None, None) => Err(Failure::Refused(format!(
+                    "broker {broker} is not known; `millrace status` shows the brokers"
+                ))),
+            }
         }
-        let address = self.brokers.get(&broker);
-        let address = address.ok_or_else(|| {
-            Failure::Refused(format!(
-                "broker {broker} is not known; `millrace status` shows the brokers"
-            ))
-        })?;
-        Ok(Client::connect(&self.access.to(vec![address.clone()])).await?)
     }
 
     /// Takes a connection back for the next who needs it.
@@ -161,9 +201,9 @@ impl Cluster {
     }
 }
 
-/// What Metadata says of a topic.
-pub fn described(name: &str, topic: &MetadataResponseTopic) -> Topic {
-    let leader = |id: i32| (0 <= id).then_some(id);
+/// What Metadata says of a topic. A leader without an address is as good as none.
+fn described(name: &str, topic: &MetadataResponseTopic, brokers: &BTreeMap<i32, Address>) -> Topic {
+    let leader = |id: i32| brokers.contains_key(&id).then_some(id);
     let leaders = topic.partitions.iter();
     Topic {
         name: name.to_owned(),

@@ -14,7 +14,7 @@ use crate::address::Address;
 use crate::outcome::Failure;
 
 /// How long a coordinator is waited for: its partition may be moving, or its topic being made.
-const LIMIT: Duration = Duration::from_secs(30);
+pub const LIMIT: Duration = Duration::from_secs(30);
 
 /// Where coordinators keep what they know.
 const OFFSETS: &str = "__consumer_offsets";
@@ -57,7 +57,7 @@ pub async fn ask<R: Request>(
 ) -> Result<Answered<R::Response>, Failure> {
     let mut again = Again::every(PAUSE).within(LIMIT);
     loop {
-        let mut client = of(cluster, group).await?;
+        let mut client = of(cluster, group, LIMIT).await?;
         let (version, answer) = client.ask(newest, question).await?;
         let code = code(version, &answer);
         if !is_moving(code) || again.is_over() {
@@ -104,16 +104,16 @@ fn partition_of(group: &str, count: i32) -> i32 {
 /// A connection to the coordinator of a group.
 ///
 /// # Errors
-/// When there is none for half a minute, or the broker refuses.
-pub async fn of(cluster: &mut Cluster, group: &str) -> Result<Client, Failure> {
+/// When there is none for so long, or the broker refuses.
+pub async fn of(cluster: &mut Cluster, group: &str, limit: Duration) -> Result<Client, Failure> {
     let question = FindCoordinatorRequest {
         key: group.to_owned(),
         key_type: 0,
         coordinator_keys: vec![group.to_owned()],
     };
-    let mut again = Again::every(PAUSE).within(LIMIT);
+    let mut again = Again::every(PAUSE).within(limit);
     loop {
-        let (version, answer) = cluster.any().ask(4, &question).await?;
+        let (version, answer) = cluster.ask_any(4, &question).await?;
         let found = match version.0 {
             4.. => answer.coordinators.into_iter().next().unwrap_or_default(),
             _ => Coordinator {

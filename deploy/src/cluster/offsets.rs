@@ -3,14 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures::future::join_all;
 use wire::messages::ListOffsetsRequest;
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
 
 use super::again::{Again, PAUSE};
+use super::client::Client;
 use super::refusal::refuse;
 use super::shortage::no_leader;
 use super::{Cluster, Topic};
-use crate::outcome::{ClientError, Failure};
+use crate::outcome::Failure;
+use crate::typed::moment;
 
 /// How long leaders are waited for at most: an election takes less.
 const LIMIT: Duration = Duration::from_secs(15);
@@ -34,7 +37,7 @@ impl std::str::FromStr for Place {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let bad = || format!("{text:?} is not beginning, end, OFFSET, -COUNT or @MILLISECONDS");
+        let bad = || format!("{text:?} is not beginning, end, OFFSET, -COUNT, @MILLISECONDS or @TIME");
         let number = |text: &str| {
             text.parse::<i64>()
                 .ok()
@@ -46,25 +49,32 @@ impl std::str::FromStr for Place {
             "end" | "latest" => Ok(Self::End),
             _ => match (text.strip_prefix('-'), text.strip_prefix('@')) {
                 (Some(count), _) => number(count).map(Self::BeforeEnd),
-                (_, Some(time)) => number(time).map(Self::Time),
+                (_, Some(time)) => number(time).or_else(|_| moment(time)).map(Self::Time),
                 _ => number(text).map(Self::At),
             },
         }
     }
 }
 
-impl Place {
-    /// What ListOffsets calls it.
-    const fn timestamp(self) -> i64 {
-        match self {
-            Self::End | Self::BeforeEnd(_) => -1,
-            Self::Beginning | Self::At(_) => -2,
-            Self::Time(time) => time,
-        }
-    }
+/// What ListOffsets calls the two ends of a log.
+const EARLIEST: i64 = -2;
+const LATEST: i64 = -1;
+
+/// What a partition holds, and the offset of a place in it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Span {
+    /// Its first record.
+    pub start: i64,
+    /// Behind its last one.
+    pub end: i64,
+    /// The place; only an offset that was named may lie outside.
+    pub at: i64,
 }
 
-/// The offset of a place in each of these partitions. What is waited for is told.
+/// By partition: what is told, or why nothing is where asking again may help.
+pub type Told<T> = BTreeMap<i32, Result<T, String>>;
+
+/// A place in each of these partitions. What is waited for is told.
 ///
 /// # Errors
 /// When a partition has no leader, or its leader does not answer, for longer than is waited; when a leader refuses.
@@ -73,32 +83,22 @@ pub async fn of(
     topic: &Topic,
     partitions: &[i32],
     place: Place,
-) -> Result<BTreeMap<i32, i64>, Failure> {
+) -> Result<BTreeMap<i32, Span>, Failure> {
     let mut again = Again::every(PAUSE).within(LIMIT);
     let mut topic = topic.clone();
-    let mut all = BTreeMap::new();
     loop {
-        let left: Vec<i32> = partitions
-            .iter()
-            .filter(|one| !all.contains_key(*one))
-            .copied()
-            .collect();
-        let (found, missing) = known(cluster, &topic, &left, place).await?;
-        all.extend(found);
-        let Some(why) = missing else {
-            return Ok(all);
-        };
-        if again.is_over() {
-            return Err(Failure::Refused(why));
+        let told = known(cluster, &topic, partitions, place).await?.into_iter();
+        match told.map(|(partition, span)| Ok((partition, span?))).collect() {
+            Ok(all) => return Ok(all),
+            Err(why) if again.is_over() => return Err(Failure::Refused(why)),
+            Err(why) => again.after(async || why).await,
         }
-        again.after(async || why).await;
         // A leader may have just been elected.
         topic = cluster.topic(&topic.name).await?;
     }
 }
 
-/// The offset of a place in as many of these partitions as say it now, and the first reason why others do not, where
-/// asking again may help.
+/// Asks all leaders at once, and once.
 ///
 /// # Errors
 /// When a leader refuses.
@@ -107,93 +107,96 @@ pub async fn known(
     topic: &Topic,
     partitions: &[i32],
     place: Place,
-) -> Result<(BTreeMap<i32, i64>, Option<String>), Failure> {
-    if let Place::At(offset) = place {
-        let all = partitions.iter().map(|partition| (*partition, offset));
-        return Ok((all.collect(), None));
-    }
-    let mut found = BTreeMap::new();
-    let mut why = ask_once(cluster, topic, partitions, place.timestamp(), &mut found).await?;
-    if let Place::BeforeEnd(count) = place {
-        let all: Vec<i32> = found.keys().copied().collect();
-        let mut begins = BTreeMap::new();
-        let begin = Place::Beginning.timestamp();
-        why = why.or(ask_once(cluster, topic, &all, begin, &mut begins).await?);
-        found.retain(|partition, _| begins.contains_key(partition));
-        for (partition, offset) in &mut found {
-            *offset = (*offset - count).max(begins[partition]);
-        }
-    }
-    // Nothing of that time or later: what comes next is the first of it.
-    let late: Vec<i32> = found
-        .iter()
-        .filter(|(_, at)| **at < 0)
-        .map(|(partition, _)| *partition)
-        .collect();
-    found.retain(|_, at| 0 <= *at);
-    why = why.or(ask_once(cluster, topic, &late, Place::End.timestamp(), &mut found).await?);
-    Ok((found, why))
-}
-
-/// The ends of these partitions, as far as their leaders say them now.
-pub async fn ends_known(cluster: &mut Cluster, topic: &Topic, partitions: &[i32]) -> BTreeMap<i32, i64> {
-    let mut found = BTreeMap::new();
-    // What is not known is not there: whoever asks shows a dash.
-    let _ = ask_once(cluster, topic, partitions, Place::End.timestamp(), &mut found).await;
-    found
-}
-
-/// Asks every leader once. Gives the first reason why something is missing, where asking again may help.
-async fn ask_once(
-    cluster: &mut Cluster,
-    topic: &Topic,
-    partitions: &[i32],
-    timestamp: i64,
-    found: &mut BTreeMap<i32, i64>,
-) -> Result<Option<String>, Failure> {
-    let mut why = None;
-    let mut missing = |reason: String| {
-        why.get_or_insert(reason);
-    };
+) -> Result<Told<Span>, Failure> {
+    let mut told = Told::new();
     let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for partition in partitions {
-        match topic.leaders.get(partition).copied().flatten() {
+        match topic.leader(*partition) {
             Some(leader) => by_leader.entry(leader).or_default().push(*partition),
-            None => missing(no_leader(&topic.name, *partition)),
+            None => drop(told.insert(*partition, Err(no_leader(&topic.name, *partition)))),
         }
     }
-    for (leader, partitions) in by_leader {
-        let mut client = match cluster.take(leader).await {
-            Ok(client) => client,
-            Err(failure) => {
-                missing(failure.to_string());
-                continue;
+    let turns = by_leader.iter().map(|(leader, led)| {
+        let client = cluster.take(*leader);
+        async move {
+            let mut client = client.await?;
+            spans(&mut client, &topic.name, led, place)
+                .await
+                .map(|spans| (client, spans))
+        }
+    });
+    for (turn, (leader, led)) in join_all(turns).await.into_iter().zip(&by_leader) {
+        match turn {
+            Ok((client, spans)) => {
+                cluster.give_back(*leader, client);
+                told.extend(spans);
             }
-        };
-        let answer = match client.ask(9, &question(topic, &partitions, timestamp)).await {
-            Ok((_, answer)) => answer,
-            Err(error @ ClientError::NotServed { .. }) => return Err(error.into()),
-            Err(error) => {
-                missing(error.to_string());
-                continue;
-            }
-        };
-        cluster.give_back(leader, client);
-        for result in answer.topics.iter().flat_map(|topic| &topic.partitions) {
-            let what = format!("offsets of {}-{}", topic.name, result.partition_index);
-            match result.error_code {
-                code if code.is_retriable() => missing(format!("{what}: {code}")),
-                code => {
-                    refuse(code, None, &what)?;
-                    found.insert(result.partition_index, result.offset);
-                }
-            }
+            Err(why) if why.is_passing() => told.extend(led.iter().map(|one| (*one, Err(why.to_string())))),
+            Err(refusal) => return Err(refusal),
         }
     }
-    Ok(why)
+    Ok(told)
 }
 
-fn question(topic: &Topic, partitions: &[i32], timestamp: i64) -> ListOffsetsRequest {
+/// Asks the leader of these partitions.
+///
+/// # Errors
+/// When it does not answer, or refuses for good.
+pub async fn spans(
+    client: &mut Client,
+    topic: &str,
+    partitions: &[i32],
+    place: Place,
+) -> Result<Told<Span>, Failure> {
+    // In this order, since all of them move on meanwhile.
+    let starts = listed(client, topic, partitions, EARLIEST).await?;
+    let ends = listed(client, topic, partitions, LATEST).await?;
+    let timed = match place {
+        Place::Time(time) => listed(client, topic, partitions, time).await?,
+        _ => Told::new(),
+    };
+    let span = |partition: &i32| {
+        let left_out = || Err(format!("offsets of {topic}-{partition}: the answer is empty"));
+        let among = |told: &Told<i64>| told.get(partition).cloned().unwrap_or_else(left_out);
+        let (start, end) = (among(&starts)?, among(&ends)?);
+        let at = match place {
+            Place::Beginning => start,
+            Place::End => end,
+            Place::At(offset) => offset,
+            Place::BeforeEnd(count) => end.saturating_sub(count).max(start),
+            // Nothing of that time or later: what comes next is the first of it.
+            Place::Time(_) => Some(among(&timed)?)
+                .filter(|at| (0..end).contains(at))
+                .unwrap_or(end),
+        };
+        Ok(Span { start, end, at })
+    };
+    Ok(partitions.iter().map(|one| (*one, span(one))).collect())
+}
+
+async fn listed(
+    client: &mut Client,
+    topic: &str,
+    partitions: &[i32],
+    timestamp: i64,
+) -> Result<Told<i64>, Failure> {
+    let mut told = Told::new();
+    if partitions.is_empty() {
+        return Ok(told);
+    }
+    let (_, answer) = client.ask(9, &question(topic, partitions, timestamp)).await?;
+    for result in answer.topics.iter().flat_map(|topic| &topic.partitions) {
+        let what = format!("offsets of {topic}-{}", result.partition_index);
+        let offset = match result.error_code {
+            code if code.is_retriable() => Err(format!("{what}: {code}")),
+            code => refuse(code, None, &what).map(|()| Ok(result.offset))?,
+        };
+        told.insert(result.partition_index, offset);
+    }
+    Ok(told)
+}
+
+fn question(topic: &str, partitions: &[i32], timestamp: i64) -> ListOffsetsRequest {
     let partition = |index: &i32| ListOffsetsPartition {
         partition_index: *index,
         timestamp,
@@ -202,7 +205,7 @@ fn question(topic: &Topic, partitions: &[i32], timestamp: i64) -> ListOffsetsReq
     ListOffsetsRequest {
         replica_id: -1,
         topics: vec![ListOffsetsTopic {
-            name: topic.name.clone(),
+            name: topic.to_owned(),
             partitions: partitions.iter().map(partition).collect(),
         }],
         ..Default::default()

@@ -29,7 +29,7 @@ pub async fn new(cluster: &mut Cluster) -> Result<(i64, i16), Failure> {
     };
     let mut again = Again::every(PAUSE).within(LIMIT);
     loop {
-        let (_, answer) = cluster.any().ask(4, &question).await?;
+        let (_, answer) = cluster.ask_any(4, &question).await?;
         if answer.error_code.is_retriable() && !again.is_over() {
             let why = async || format!("no producer id: {}: {NO_BLOCK}", answer.error_code);
             again.after(why).await;

@@ -2,7 +2,7 @@
 
 use wire::ErrorCode;
 
-use crate::outcome::Failure;
+use crate::outcome::{Failure, STILL_OPEN};
 
 /// A refusal of the broker as a failure of the command, with the broker's own words where it has some.
 ///
@@ -22,6 +22,37 @@ pub fn refuse(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), 
     Err(Failure::Refused(format!("{what}: {code}{words}")))
 }
 
+/// The same for a change: one that is not done in time has not failed.
+///
+/// # Errors
+/// When `code` is an error.
+pub fn refuse_change(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), Failure> {
+    // A coordinator says the second of a write that its replicas are late with.
+    let is_open = matches!(
+        code,
+        ErrorCode::REQUEST_TIMED_OUT | ErrorCode::COORDINATOR_NOT_AVAILABLE
+    );
+    match refuse(code, message, what) {
+        Err(late) if is_open => Err(Failure::Refused(format!("{late}{STILL_OPEN}"))),
+        settled => settled,
+    }
+}
+
+/// Of a command that does what it can of several things: all that was refused.
+///
+/// # Errors
+/// A line for each.
+pub fn all_of(results: impl IntoIterator<Item = Result<(), Failure>>) -> Result<(), Failure> {
+    let lines: Vec<String> = results
+        .into_iter()
+        .filter_map(|result| Some(result.err()?.to_string()))
+        .collect();
+    match lines.is_empty() {
+        true => Ok(()),
+        false => Err(Failure::Refused(lines.join("\n"))),
+    }
+}
+
 /// What an error means, for one that comes without words, and what to do about it; empty where nothing is to be said.
 const fn advice(code: ErrorCode) -> (&'static str, &'static str) {
     match code {
@@ -30,7 +61,7 @@ const fn advice(code: ErrorCode) -> (&'static str, &'static str) {
             "`millrace topic list` shows what there is",
         ),
         ErrorCode::REQUEST_TIMED_OUT => (
-            "not done in time, perhaps still going on",
+            "not done in time",
             "`millrace status` shows whether controllers answer",
         ),
         ErrorCode::COORDINATOR_LOAD_IN_PROGRESS => (
@@ -46,6 +77,11 @@ const fn advice(code: ErrorCode) -> (&'static str, &'static str) {
             "there is no such group",
             "`millrace group list` shows what there is",
         ),
+        ErrorCode::NON_EMPTY_GROUP | ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC => (
+            "the group is in use",
+            "stop its members first: `millrace group describe` shows them",
+        ),
+        ErrorCode::MESSAGE_TOO_LARGE => ("a batch is larger than the topic's max.message.bytes", ""),
         ErrorCode::TOPIC_AUTHORIZATION_FAILED
         | ErrorCode::GROUP_AUTHORIZATION_FAILED
         | ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED

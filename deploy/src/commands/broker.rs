@@ -11,6 +11,7 @@ use crate::moves::{drain, proposal};
 use crate::outcome::Failure;
 use crate::terminal::table::{counted, numbers};
 use crate::terminal::{Style, say, say_json};
+use crate::typed::{List, all};
 
 /// What to do with brokers.
 #[derive(Debug, Subcommand)]
@@ -26,8 +27,8 @@ pub enum BrokerCommand {
 #[derive(Debug, Args)]
 pub struct DrainArgs {
     /// Their node.id; name all that are to go, so that nothing is copied twice.
-    #[arg(value_name = "ID", required = true, value_delimiter = ',')]
-    ids: Vec<i32>,
+    #[arg(value_name = "ID", required = true)]
+    ids: Vec<List<i32>>,
     #[command(flatten)]
     bootstrap: Bootstrap,
     #[command(flatten)]
@@ -45,7 +46,7 @@ pub struct DrainArgs {
 /// # Errors
 /// When it is refused, or the cluster does not answer.
 pub async fn run(BrokerCommand::Drain(args): &BrokerCommand, style: Style) -> Result<(), Failure> {
-    let (access, mut ids) = (args.bootstrap.access()?, args.ids.clone());
+    let (access, mut ids) = (args.bootstrap.access()?, all(&args.ids));
     ids.sort_unstable();
     ids.dedup();
     let picture = Picture::take(&mut Client::connect(&access).await?).await?;

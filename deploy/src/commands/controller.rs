@@ -12,9 +12,10 @@ use crate::address::Address;
 use crate::cluster::again::{Again, PAUSE};
 use crate::cluster::client::Client;
 use crate::cluster::{controllers, voters};
-use crate::outcome::Failure;
+use crate::outcome::{Failure, STILL_OPEN};
 use crate::terminal::table::numbers;
 use crate::terminal::{Style, say, say_json};
+use crate::typed::{List, all, seconds};
 
 /// It asks all the others before it answers.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -42,30 +43,19 @@ pub struct VoterArgs {
     #[command(flatten)]
     bootstrap: Bootstrap,
     /// Ask these controllers instead of a broker, HOST:PORT, separated by commas.
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        value_delimiter = ',',
-        env = "MILLRACE_CONTROLLERS"
-    )]
-    controllers: Vec<Address>,
+    #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
+    controllers: Vec<List<Address>>,
     /// How long to wait until the change is safe.
-    #[arg(long, value_name = "SECONDS", default_value_t = 20)]
-    timeout: u32,
+    #[arg(long, value_name = "SECONDS", default_value = "20", value_parser = seconds)]
+    timeout: Duration,
 }
 
 /// Options of `recover`.
 #[derive(Debug, Args)]
 pub struct RecoverArgs {
     /// The controllers, HOST:PORT, separated by commas.
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        value_delimiter = ',',
-        env = "MILLRACE_CONTROLLERS",
-        required = true
-    )]
-    controllers: Vec<Address>,
+    #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS", required = true)]
+    controllers: Vec<List<Address>>,
     /// For controllers that speak TLS: a client.properties with the certificate of a node, or of one of super.users.
     #[arg(long, value_name = "FILE", env = "MILLRACE_COMMAND_CONFIG")]
     command_config: Option<PathBuf>,
@@ -86,9 +76,9 @@ pub async fn run(command: &ControllerCommand, style: Style) -> Result<(), Failur
     }
 }
 
-async fn change(change: VoterChange, args: &VoterArgs, style: Style) -> Result<(), Failure> {
+async fn insist(change: VoterChange, args: &VoterArgs) -> Result<(), Failure> {
     let (id, access) = (args.id, args.bootstrap.access()?);
-    let again = || Again::every(PAUSE).within(Duration::from_secs(args.timeout.into()));
+    let again = || Again::every(PAUSE).within(args.timeout);
     if args.controllers.is_empty() {
         let mut client = Client::connect(&access).await?;
         voters::insist(again(), async || {
@@ -96,7 +86,7 @@ async fn change(change: VoterChange, args: &VoterArgs, style: Style) -> Result<(
         })
         .await?;
     } else {
-        let named = access.to(args.controllers.clone());
+        let named = access.to(all(&args.controllers));
         for validate_only in [true, false] {
             voters::insist(again(), async || {
                 voters::at_controllers(&named, change, id, validate_only).await
@@ -104,6 +94,20 @@ async fn change(change: VoterChange, args: &VoterArgs, style: Style) -> Result<(
             .await?;
         }
     }
+    Ok(())
+}
+
+async fn change(change: VoterChange, args: &VoterArgs, style: Style) -> Result<(), Failure> {
+    let id = args.id;
+    let silent = |_| {
+        Failure::Refused(format!(
+            "controller {id}: no answer in time{STILL_OPEN}; `millrace status` shows who has a vote"
+        ))
+    };
+    // The last question begins in time, and says what was waited for.
+    tokio::time::timeout(args.timeout + PATIENCE, insist(change, args))
+        .await
+        .map_err(silent)??;
     match (style, change == VoterChange::Add) {
         (Style::Json, votes) => say_json(&serde_json::json!({ "controller": id, "votes": votes })),
         (Style::Text, true) => say(&format!("Controller {id} has a vote.")),
@@ -115,8 +119,7 @@ async fn change(change: VoterChange, args: &VoterArgs, style: Style) -> Result<(
 }
 
 async fn recover(args: &RecoverArgs, style: Style) -> Result<(), Failure> {
-    let named =
-        configured(args.command_config.as_deref(), &host::environment())?.to(args.controllers.clone());
+    let named = configured(args.command_config.as_deref(), &host::environment())?.to(all(&args.controllers));
     let mut all = controllers::statuses(&named).await;
     controllers::ask_the_rest(&named, &mut all).await;
     let mut refusals = vec!["no controller goes on with its log:".to_owned()];

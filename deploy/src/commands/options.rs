@@ -3,13 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use metadata::config::{ClientSettings, render_property};
+use metadata::config::{ClientSettings, is_filled_in, render_property};
 use sasl::Login;
 use tls::Tls;
 
 use crate::address::Address;
 use crate::cluster::access::Access;
 use crate::outcome::Failure;
+use crate::typed::{List, all};
 
 /// Where brokers are unless somebody says it.
 const USUAL: (&str, u16) = ("127.0.0.1", 9092);
@@ -25,10 +26,10 @@ pub struct Bootstrap {
     #[arg(
         long,
         value_name = "HOST:PORT",
-        value_delimiter = ',',
+        alias = "bootstrap-server",
         env = "MILLRACE_BOOTSTRAP"
     )]
-    pub bootstrap: Vec<Address>,
+    pub bootstrap: Vec<List<Address>>,
     /// A client.properties as Kafka's own tools take it, for brokers that speak TLS or want a login: security.protocol, ssl.*,
     /// sasl.*. A variable such as MILLRACE_CLIENT_SASL_JAAS_CONFIG is stronger than its line
     #[arg(long, value_name = "FILE", env = "MILLRACE_COMMAND_CONFIG")]
@@ -43,7 +44,7 @@ impl Bootstrap {
     pub fn access(&self) -> Result<Access, Failure> {
         let mut access = configured(self.command_config.as_deref(), &host::environment())?;
         if !self.bootstrap.is_empty() {
-            access.brokers.clone_from(&self.bootstrap);
+            access.brokers = all(&self.bootstrap);
         }
         if access.brokers.is_empty() {
             let (host, port) = (USUAL.0.to_owned(), USUAL.1);
@@ -74,7 +75,7 @@ pub fn configured(path: Option<&Path>, environment: &[(String, String)]) -> Resu
             .map_err(|error| Failure::Usage(vec![format!("{}: {error}", path.display())]))?;
     }
     for (name, value) in environment {
-        if let Some(key) = name.strip_prefix(VARIABLES) {
+        if let Some(key) = name.strip_prefix(VARIABLES).filter(|_| is_filled_in(name, value)) {
             let key = key.to_ascii_lowercase().replace('_', ".");
             text = format!("{text}\n\n{}", render_property(&key, value));
             told_by.push(name.clone());

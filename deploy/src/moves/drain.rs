@@ -11,7 +11,7 @@ use super::plan::{self, Targets};
 use super::throttles::{self, BROKER, Throttles};
 use crate::cluster::access::Access;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse;
+use crate::cluster::refusal::refuse_change;
 use crate::outcome::Failure;
 use crate::terminal::tell;
 
@@ -107,7 +107,7 @@ async fn unregister(client: &mut Client, picture: &Picture, leaving: &[i32]) -> 
         .filter(|id| picture.brokers.contains_key(id))
     {
         let (_, answer) = client.ask(0, &UnregisterBrokerRequest { broker_id }).await?;
-        refuse(
+        refuse_change(
             answer.error_code,
             answer.error_message.as_deref(),
             &format!("broker {broker_id}"),

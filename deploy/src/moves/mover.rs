@@ -17,7 +17,7 @@ use crate::cluster::access::Access;
 use crate::cluster::again::Again;
 use crate::cluster::ask::CHANGE_TIMEOUT_MS;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse;
+use crate::cluster::refusal::refuse_change;
 use crate::outcome::Failure;
 use crate::terminal::table::{counted, numbers, sized};
 use crate::terminal::tell;
@@ -235,7 +235,7 @@ async fn reassign(
             topics: some.to_vec(),
         };
         let (_, answer) = client.ask(1, &question).await?;
-        refuse(
+        refuse_change(
             answer.error_code,
             answer.error_message.as_deref(),
             "replicas cannot be moved",
@@ -247,7 +247,7 @@ async fn reassign(
                 .filter(|one| !OVERTAKEN.contains(&one.error_code))
             {
                 let what = format!("{}-{}", topic.name, one.partition_index);
-                refuse(one.error_code, one.error_message.as_deref(), &what)?;
+                refuse_change(one.error_code, one.error_message.as_deref(), &what)?;
             }
         }
     }

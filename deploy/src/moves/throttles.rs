@@ -13,7 +13,7 @@ use super::picture::Picture;
 use super::plan::Targets;
 use crate::cluster::ask;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse;
+use crate::cluster::refusal::refuse_change;
 use crate::outcome::Failure;
 
 /// Kafka's number for the configuration of a broker; without a name it is that of all.
@@ -174,7 +174,7 @@ pub async fn alter(client: &mut Client, changes: Vec<AlterConfigsResource>) -> R
             } else {
                 "brokers"
             };
-            refuse(
+            refuse_change(
                 one.error_code,
                 one.error_message.as_deref(),
                 &format!("configuration of {whose}"),

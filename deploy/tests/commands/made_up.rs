@@ -175,10 +175,7 @@ fn answer(
             let asked = DescribeConfigsRequest::decode(version, reader).unwrap();
             reply(header, &configs(&asked))
         }
-        ApiKey::IncrementalAlterConfigs => {
-            let asked = IncrementalAlterConfigsRequest::decode(version, reader).unwrap();
-            reply(header, &altered(&asked))
-        }
+        ApiKey::IncrementalAlterConfigs => about_a_change(header, reader),
         ApiKey::FindCoordinator => reply(header, &coordinator(apis, port)),
         ApiKey::DescribeGroups => {
             let is_ready = !asked.lock().unwrap().is_empty();
@@ -193,13 +190,25 @@ fn answer(
     }
 }
 
+fn about_a_change(header: &RequestHeader, reader: &mut Reader) -> Bytes {
+    let asked = IncrementalAlterConfigsRequest::decode(header.api_version, reader).unwrap();
+    match asked.resources[0].resource_name.as_str() {
+        // A frame without an answer in it.
+        "lost" => Bytes::from_static(&[0; 4]),
+        _ => reply(header, &altered(&asked)),
+    }
+}
+
 fn about_records(header: &RequestHeader, reader: &mut Reader) -> Bytes {
     let version = header.api_version;
     match header.api_key {
         ApiKey::JoinGroup => reply(header, &records::not_joined()),
         ApiKey::Produce => {
             let asked = ProduceRequest::decode(version, reader).unwrap();
-            reply(header, &records::not_written(&asked))
+            match asked.acks {
+                1 => Bytes::new(),
+                _ => reply(header, &records::not_written(&asked)),
+            }
         }
         ApiKey::ListOffsets => {
             let asked = ListOffsetsRequest::decode(version, reader).unwrap();

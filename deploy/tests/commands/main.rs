@@ -590,7 +590,7 @@ async fn a_reader_with_a_timeout_waits_no_longer_for_whatever_it_is() {
 
     let in_group = read(&["--group", "g"]).await;
     // Partition 1 has no leader.
-    let alone = read(&["--from-beginning"]).await;
+    let alone = read(&["--from-beginning", "--partition", "1"]).await;
 
     let expected = |why: &str| {
         let text = format!("millrace: no record for 3 s; 0 records read; it waited: {why}\n");

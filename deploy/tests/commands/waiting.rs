@@ -158,7 +158,8 @@ async fn a_change_that_is_not_done_in_time_ends_with_the_next_step() {
     assert_eq!(late.status.code(), Some(1));
     assert_eq!(
         err(&late),
-        "millrace: late: REQUEST_TIMED_OUT: no controller took it; `millrace status` shows whether controllers answer\n"
+        "millrace: late: REQUEST_TIMED_OUT: no controller took it; `millrace status` shows whether controllers answer; the change may \
+         be made all the same, also later: look before you repeat it\n"
     );
 }
 
@@ -194,6 +195,57 @@ async fn records_that_too_few_replicas_take_are_given_up_with_who_is_missing() {
         "millrace: not written within 0 s: orders-0: NOT_ENOUGH_REPLICAS: orders-0 takes no writes: 1 replica in sync (2), \
          min.insync.replicas is 2; broker 1 is there and not in sync yet; `millrace status` shows more\n"
     );
+}
+
+/// The time was looked at between attempts only, and the connection's own limit ended the first.
+#[tokio::test]
+async fn a_leader_that_never_answers_is_given_up_when_the_time_is_over() {
+    let broker = Broker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::Produce]).await;
+    let mut producer = Command::new(env!("CARGO_BIN_EXE_millrace"));
+    producer
+        .args("produce orders --partition 0 --acks 1 --timeout 5 --bootstrap".split(' '))
+        .arg(&broker.address);
+    let given_up = producer.env_clear().stdin(one_line()).output().await.unwrap();
+    assert_eq!(given_up.status.code(), Some(1));
+    let told = err(&given_up);
+    assert!(
+        told.contains("not written within 5 s: the leader of orders-0 has not answered, and may still"),
+        "{told}"
+    );
+}
+
+/// It was called failed, and carried out when the controllers came back.
+#[tokio::test]
+async fn a_change_without_an_answer_is_said_to_be_open() {
+    let broker = Broker::serving(&[
+        ApiKey::ApiVersions,
+        ApiKey::Metadata,
+        ApiKey::IncrementalAlterConfigs,
+    ])
+    .await;
+    let told = err(&broker
+        .command(&["config", "set", "topic:lost", "retention.ms=1"])
+        .await);
+    assert!(
+        told.contains("did not answer") && told.contains("may be made all the same"),
+        "{told}"
+    );
+}
+
+#[tokio::test]
+async fn a_name_that_cannot_be_sent_is_not_taken_for_a_broker_that_is_away() {
+    let broker = Broker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::FindCoordinator]).await;
+    let told = err(&broker
+        .command(&[
+            "consume",
+            "orders",
+            "--timeout",
+            "60",
+            "--group",
+            &"g".repeat(40_000),
+        ])
+        .await);
+    assert!(told.starts_with("millrace: this cannot be sent: "), "{told:.200}");
 }
 
 /// Standard input of one line.

@@ -253,7 +253,7 @@ pub fn list(operations: &[Operation]) -> String {
 /// With all that there are.
 pub fn operation(text: &str) -> Result<Operation, String> {
     let letters = |text: &str| -> String {
-        let plain = text.chars().filter(|letter| !"-_".contains(*letter));
+        let plain = text.chars().filter(|letter| !"-_ ".contains(*letter));
         plain.flat_map(char::to_lowercase).collect()
     };
     let found = Operation::ALL

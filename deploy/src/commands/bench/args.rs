@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 
 use super::compare::cells::Cell;
 use crate::commands::options::{Acks, Bootstrap};
+use crate::typed::List;
 
 /// Options of `bench`.
 #[derive(Debug, Args)]
@@ -52,16 +53,11 @@ pub struct RunArgs {
     pub record_size: u32,
     /// Processes whose CPU and memory count as the brokers'; left out, those on this machine that listen where the
     /// brokers are.
-    #[arg(long = "pid", value_name = "PID", value_delimiter = ',')]
-    pub pids: Vec<u32>,
+    #[arg(long = "pid", value_name = "PID")]
+    pub pids: Vec<List<u32>>,
     /// Where brokers elsewhere give their CPU and memory, HOST:PORT of their metrics.
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        value_delimiter = ',',
-        conflicts_with = "pids"
-    )]
-    pub metrics: Vec<crate::address::Address>,
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "pids")]
+    pub metrics: Vec<List<crate::address::Address>>,
 }
 
 /// How a load looks: what a stock Java producer of Kafka 4.4 does by default.
@@ -77,7 +73,7 @@ pub struct ShapeArgs {
     #[arg(long, value_name = "BYTES", default_value_t = 16_384, value_parser = clap::value_parser!(u32).range(200..=1_000_000))]
     pub batch_size: u32,
     /// How long a record waits for others in its batch, at a given rate.
-    #[arg(long, value_name = "MS", default_value_t = 5.0)]
+    #[arg(long, value_name = "MS", default_value_t = 5.0, value_parser = linger)]
     pub linger_ms: f64,
     /// Requests to one broker that may be unanswered.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=5))]
@@ -88,6 +84,14 @@ pub struct ShapeArgs {
     /// Without a producer id.
     #[arg(long)]
     pub no_idempotence: bool,
+}
+
+fn linger(text: &str) -> Result<f64, String> {
+    let millis = text
+        .parse()
+        .ok()
+        .filter(|millis| (0.0..=3_600_000.0).contains(millis));
+    millis.ok_or_else(|| "a number from 0 to 3600000".to_owned())
 }
 
 /// Options of `bench compare`.

@@ -94,12 +94,19 @@ pub async fn run(access: &Access, topic: &str, load: &Load, watched: &Watched) -
     let topic = cluster.topic(topic).await?;
     let all: Vec<i32> = topic.leaders.keys().copied().collect();
     let target = target(&mut cluster, &topic, &load.shape).await?;
-    let starts = offsets::of(&mut cluster, &topic, &all, Place::End).await?;
+    let mut ends = async || -> Result<BTreeMap<i32, i64>, Failure> {
+        let spans = offsets::of(&mut cluster, &topic, &all, Place::End).await?;
+        Ok(spans
+            .iter()
+            .map(|(partition, span)| (*partition, span.end))
+            .collect())
+    };
+    let starts = ends().await?;
     let (job, begin, eyes) = (load.clone(), starts.clone(), watched.clone());
     let loaded = target.clone();
     let mut measured = on_threads(move || measure(&loaded, &job, &begin, &eyes)).await?;
     if load.rate.is_none() {
-        let ends = offsets::of(&mut cluster, &topic, &all, Place::End).await?;
+        let ends = ends().await?;
         let (job, eyes) = (load.clone(), watched.clone());
         measured.read = Some(on_threads(move || read_back(&target, &job, &starts, &ends, &eyes)).await?);
     }

@@ -24,6 +24,7 @@ use host::Process;
 
 use crate::outcome::Failure;
 use crate::terminal::{Style, say, say_json};
+use crate::typed::all;
 
 use args::{BenchArgs, BenchCommand, RunArgs};
 use load::{Load, Measured};
@@ -55,8 +56,8 @@ async fn one(args: &RunArgs, style: Style) -> Result<(), Failure> {
     )
     .await?;
     let watched = match (args.metrics.is_empty(), args.pids.is_empty()) {
-        (false, _) => Watched::Metrics(args.metrics.clone()),
-        (true, false) => Watched::Processes(args.pids.iter().copied().map(Process::of).collect()),
+        (false, _) => Watched::Metrics(all(&args.metrics)),
+        (true, false) => Watched::Processes(all(&args.pids).into_iter().map(Process::of).collect()),
         (true, true) => Watched::listening(&load::brokers(&access).await?),
     };
     let measured = load::run(&access, &name, &load, &watched).await;

@@ -9,7 +9,7 @@ use super::spelling::with_suggestion;
 use super::target::{Target, client_for, only, resource};
 use super::warnings::{self, Kind};
 use crate::cluster::Cluster;
-use crate::cluster::refusal::refuse;
+use crate::cluster::refusal::refuse_change;
 use crate::commands::options::pair;
 use crate::outcome::Failure;
 use crate::terminal::table::counted;
@@ -71,7 +71,7 @@ pub async fn run(
     let (_, answer) = client.ask(1, &question).await?;
     let result = only(target, &answer.responses)?;
     let why = result.error_message.as_deref();
-    let refused = refuse(result.error_code, why, &target.to_string());
+    let refused = refuse_change(result.error_code, why, &target.to_string());
     let pairs = [&change.set, &change.append, &change.subtract]
         .into_iter()
         .flatten();

@@ -1,10 +1,13 @@
 //! The command line of `consume`.
 
+use std::time::Duration;
+
 use clap::Args;
 
 use super::format::Template;
 use crate::cluster::offsets::Place;
 use crate::commands::options::Bootstrap;
+use crate::typed::seconds;
 
 /// Options of `consume`.
 #[derive(Debug, Args)]
@@ -20,8 +23,8 @@ pub struct ConsumeArgs {
     /// A partition; may be repeated; left out, all.
     #[arg(long = "partition", value_name = "N")]
     pub partitions: Vec<i32>,
-    /// Where to begin: beginning, end, OFFSET, -COUNT before the end, @MILLISECONDS since 1970. In a group only where it
-    /// has committed nothing.
+    /// Where to begin: beginning, end, OFFSET, -COUNT before the end, @MILLISECONDS since 1970, @2026-03-01T14:30 (UTC).
+    /// In a group only where it has committed nothing.
     #[arg(long, value_name = "PLACE", default_value = "end", allow_hyphen_values = true)]
     pub offset: Place,
     /// The same as `--offset beginning`.
@@ -34,8 +37,8 @@ pub struct ConsumeArgs {
     #[arg(long)]
     pub exit_at_end: bool,
     /// End with exit code 1 when no record comes for so long.
-    #[arg(long, value_name = "SECONDS")]
-    pub timeout: Option<f64>,
+    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    pub timeout: Option<Duration>,
     /// How a record is written: %t topic, %p partition, %o offset, %T time, %k key, %v value, %h headers, \n, \t. Left
     /// out, the value and a line end; with --json, one object a line.
     #[arg(long, value_name = "TEMPLATE")]

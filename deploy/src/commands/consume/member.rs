@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use wire::messages::join_group::{JoinGroupRequestProtocol, JoinGroupResponseMember};
 use wire::messages::leave_group::MemberIdentity;
-use wire::messages::offset_commit::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::sync_group::SyncGroupRequestAssignment;
 use wire::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, OffsetCommitRequest,
@@ -20,7 +19,7 @@ use crate::cluster::again::{Again, PAUSE};
 use crate::cluster::client::Client;
 use crate::cluster::refusal::refuse;
 use crate::cluster::{Cluster, committed, coordinator};
-use crate::outcome::{ClientError, Failure};
+use crate::outcome::Failure;
 
 /// Kafka's defaults: how long a member may be silent, and how long others may take to join again.
 const SESSION: Duration = Duration::from_secs(45);
@@ -61,6 +60,8 @@ pub struct Member {
     topic: String,
     id: String,
     generation: i32,
+    /// How long a coordinator is looked for: without end, once there was one.
+    search: Duration,
     /// What did not come about yet, by what it is.
     waits: BTreeMap<&'static str, Again>,
     /// The last error of the coordinator, and what is behind it.
@@ -71,7 +72,7 @@ pub struct Member {
 /// What a question to the group is for.
 const fn purpose(key: ApiKey) -> &'static str {
     match key {
-        ApiKey::JoinGroup | ApiKey::SyncGroup => JOINING,
+        ApiKey::JoinGroup | ApiKey::SyncGroup | ApiKey::OffsetFetch => JOINING,
         ApiKey::Heartbeat => STAYING,
         ApiKey::OffsetCommit => COMMITTING,
         _ => "leaving",
@@ -92,6 +93,7 @@ impl Member {
             topic: topic.to_owned(),
             id: String::new(),
             generation: -1,
+            search: coordinator::LIMIT,
             waits: BTreeMap::new(),
             trouble: None,
             patience,
@@ -120,21 +122,34 @@ impl Member {
         newest: i16,
         question: &R,
     ) -> Result<Option<(ApiVersion, R::Response)>, Failure> {
-        if self.coordinator.is_none() {
-            self.coordinator = Some(coordinator::of(&mut self.cluster, &self.group).await?);
-        }
-        let client = self.coordinator.as_mut().expect("one was just found");
-        client.wait_at_most(match R::KEY {
-            ApiKey::JoinGroup | ApiKey::SyncGroup => JOIN_PATIENCE,
-            _ => PATIENCE,
-        });
-        match client.ask(newest, question).await {
-            Ok(answer) => Ok(Some(answer)),
-            Err(error @ ClientError::NotServed { .. }) => Err(error.into()),
-            Err(error) => {
-                self.look_again(purpose(R::KEY), &error.to_string()).await;
+        let answer = async {
+            if self.coordinator.is_none() {
+                self.coordinator = Some(coordinator::of(&mut self.cluster, &self.group, self.search).await?);
+                self.search = Duration::MAX;
+            }
+            let client = self.coordinator.as_mut().expect("one was just found");
+            client.wait_at_most(match R::KEY {
+                ApiKey::JoinGroup | ApiKey::SyncGroup => JOIN_PATIENCE,
+                _ => PATIENCE,
+            });
+            Ok(client.ask(newest, question).await?)
+        };
+        let answer = answer.await;
+        self.unless_passing(purpose(R::KEY), answer).await
+    }
+
+    /// `None`, after a pause, where a broker is away or silent.
+    async fn unless_passing<T>(
+        &mut self,
+        purpose: &'static str,
+        answer: Result<T, Failure>,
+    ) -> Result<Option<T>, Failure> {
+        match answer {
+            Err(failure) if failure.is_passing() => {
+                self.look_again(purpose, &failure.to_string()).await;
                 Ok(None)
             }
+            settled => settled.map(Some),
         }
     }
 
@@ -218,8 +233,11 @@ impl Member {
     /// `None` where it must join again.
     async fn sync(&mut self, joined: &JoinGroupResponse) -> Result<Option<Vec<i32>>, Failure> {
         let assignments = match joined.leader == joined.member_id && !joined.skip_assignment {
-            true => self.share_out(&joined.members).await?,
-            false => Vec::new(),
+            true => self.share_out(&joined.members).await,
+            false => Ok(Vec::new()),
+        };
+        let Some(assignments) = self.unless_passing(JOINING, assignments).await? else {
+            return Ok(None);
         };
         let question = SyncGroupRequest {
             group_id: self.group.clone(),
@@ -294,7 +312,16 @@ impl Member {
             return Ok(BTreeMap::new());
         }
         let wanted = BTreeMap::from([(self.topic.clone(), partitions.to_vec())]);
-        let known = committed::offsets(&mut self.cluster, &self.group, Some(&wanted)).await?;
+        let question = committed::question(&self.group, Some(&wanted));
+        let known = loop {
+            let Some((version, answer)) = self.ask(committed::BY_NAME, &question).await? else {
+                continue;
+            };
+            match committed::code(version, &answer) {
+                code if coordinator::is_moving(code) => self.moved(JOINING, code).await,
+                _ => break committed::told(version, answer, &self.group)?,
+            }
+        };
         let mine = |one: &&committed::Committed| one.topic == self.topic;
         Ok(known
             .iter()
@@ -332,42 +359,40 @@ impl Member {
         }
     }
 
-    /// Commits these offsets. A group that is sharing out anew refuses; what was not committed is read once more.
+    /// Commits these offsets, wherever the coordinator has gone. A group that is sharing out anew refuses; what was not committed
+    /// is read once more.
     ///
     /// # Errors
     /// When the group refuses for another reason.
-    pub async fn commit(&mut self, positions: &BTreeMap<i32, i64>) -> Result<(), Failure> {
+    pub async fn commit(&mut self, positions: BTreeMap<i32, i64>) -> Result<(), Failure> {
         if positions.is_empty() || self.id.is_empty() {
             return Ok(());
         }
-        let partition = |(index, offset): (&i32, &i64)| OffsetCommitRequestPartition {
-            partition_index: *index,
-            committed_offset: *offset,
-            committed_metadata: Some(String::new()),
-            ..Default::default()
-        };
         let question = OffsetCommitRequest {
             group_id: self.group.clone(),
             generation_id_or_member_epoch: self.generation,
             member_id: self.id.clone(),
-            topics: vec![OffsetCommitRequestTopic {
-                name: self.topic.clone(),
-                partitions: positions.iter().map(partition).collect(),
-                ..Default::default()
-            }],
+            topics: vec![committed::to_commit(&self.topic, positions)],
             ..Default::default()
         };
-        let Some((_, answer)) = self.ask(9, &question).await? else {
-            return Ok(());
+        while !self.offer(&question).await? {}
+        self.waits.remove(COMMITTING);
+        Ok(())
+    }
+
+    /// Whether a commit is settled; it has paused where it is not.
+    async fn offer(&mut self, question: &OffsetCommitRequest) -> Result<bool, Failure> {
+        let Some((_, answer)) = self.ask(committed::BY_NAME, question).await? else {
+            return Ok(false);
         };
         for result in answer.topics.iter().flat_map(|topic| &topic.partitions) {
             match result.error_code {
                 ErrorCode::REBALANCE_IN_PROGRESS
                 | ErrorCode::ILLEGAL_GENERATION
                 | ErrorCode::UNKNOWN_MEMBER_ID => {}
-                code if coordinator::is_moving(code) => {
+                code if coordinator::is_moving(code) || code == ErrorCode::REQUEST_TIMED_OUT => {
                     self.moved(COMMITTING, code).await;
-                    return Ok(());
+                    return Ok(false);
                 }
                 code => refuse(
                     code,
@@ -376,8 +401,7 @@ impl Member {
                 )?,
             }
         }
-        self.waits.remove(COMMITTING);
-        Ok(())
+        Ok(true)
     }
 
     /// Leaves, so that the others need not wait until it is missed. They will, where this fails.
@@ -394,6 +418,14 @@ impl Member {
                 reason: Some("done".to_owned()),
             }],
         };
-        let _ = self.ask(5, &question).await;
+        while let Ok(answer) = self.ask(5, &question).await {
+            match answer.map(|(_, answer)| answer.error_code) {
+                Some(code) if coordinator::is_moving(code) => {
+                    self.moved(purpose(ApiKey::LeaveGroup), code).await
+                }
+                Some(_) => return,
+                None => {}
+            }
+        }
     }
 }

@@ -7,7 +7,9 @@ mod patience;
 pub mod protocol;
 mod reader;
 mod record;
+mod track;
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::rc::Rc;
@@ -37,21 +39,28 @@ const COMMIT: Duration = Duration::from_secs(5);
 /// How long the group may take to hear what a member that ends has read.
 const FAREWELL: Duration = Duration::from_secs(5);
 
+/// The same for one that fails, or whose time is over already.
+const HASTY_FAREWELL: Duration = Duration::from_millis(1500);
+
 /// Reads until enough has come, the end is reached, or it is told to stop.
 ///
 /// # Errors
-/// When the cluster refuses, or no record comes for as long as `--timeout` allows.
+/// When the cluster refuses, something is damaged, or no record comes for as long as `--timeout` allows.
 pub async fn run(args: &ConsumeArgs, style: Style) -> Result<(), Failure> {
     let mut interrupt = Interrupt::new()?;
     let patience = Rc::new(Patience::new(args.timeout));
     let mut printer = Printer::new(args, style, Rc::clone(&patience));
-    match &args.group {
-        None => drop(
-            patience
-                .within(&mut interrupt, alone(args, &mut printer, &patience))
-                .await?,
-        ),
-        Some(group) => in_group(args, group, &mut printer, &patience, &mut interrupt).await?,
+    if let Some((mut reader, member)) = patience.within(&mut interrupt, begin(args, &patience)).await? {
+        match member {
+            None => {
+                let read = RefCell::default();
+                patience
+                    .within(&mut interrupt, print_all(&mut reader, &mut printer, &read))
+                    .await?;
+            }
+            Some(member) => in_group(member, &mut reader, &mut printer, &patience, &mut interrupt).await?,
+        }
+        reader.expect_sound()?;
     }
     tell(&format!("{} read", counted(patience.printed(), "record")));
     match terminal::delivered() {
@@ -61,8 +70,13 @@ pub async fn run(args: &ConsumeArgs, style: Style) -> Result<(), Failure> {
     }
 }
 
-async fn alone(args: &ConsumeArgs, printer: &mut Printer, patience: &Rc<Patience>) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&args.at.access()?).await?;
+/// By partition, the offset behind what is printed. It is complete wherever reading is left.
+type Read = RefCell<BTreeMap<i32, i64>>;
+
+async fn begin(args: &ConsumeArgs, patience: &Rc<Patience>) -> Result<(Reader, Option<Member>), Failure> {
+    let access = args.at.access()?;
+    patience.is_busy_with(Some("no broker has answered yet".to_owned()));
+    let mut cluster = Cluster::connect(&access).await?;
     let topic = cluster.topic(&args.topic).await?;
     for partition in &args.partitions {
         topic.expect_partition(*partition)?;
@@ -72,43 +86,37 @@ async fn alone(args: &ConsumeArgs, printer: &mut Printer, patience: &Rc<Patience
         false => args.partitions.clone(),
     };
     let mut reader = Reader::new(cluster, topic, args, Rc::clone(patience));
-    reader.read_from(&wanted, BTreeMap::new());
-    while !printer.has_enough(&reader) {
-        let records = reader.next().await?;
-        printer.print(&records);
-    }
-    Ok(())
+    let Some(group) = &args.group else {
+        reader.read_from(&wanted, &BTreeMap::new());
+        return Ok((reader, None));
+    };
+    let mut own = Cluster::connect(&access).await?;
+    // So that it knows the others when this broker goes.
+    own.metadata(&[]).await?;
+    Ok((
+        reader,
+        Some(Member::new(own, group, &args.topic, Rc::clone(patience))),
+    ))
 }
 
 async fn in_group(
-    args: &ConsumeArgs,
-    group: &str,
+    mut member: Member,
+    reader: &mut Reader,
     printer: &mut Printer,
-    patience: &Rc<Patience>,
+    patience: &Patience,
     interrupt: &mut Interrupt,
 ) -> Result<(), Failure> {
-    let introduction = async {
-        let access = args.at.access()?;
-        let mut cluster = Cluster::connect(&access).await?;
-        let topic = cluster.topic(&args.topic).await?;
-        let connections = Cluster::connect(&access).await?;
-        let reader = Reader::new(connections, topic, args, Rc::clone(patience));
-        let member = Member::new(cluster, group, &args.topic, Rc::clone(patience));
-        Ok((member, reader))
-    };
-    let Some((mut member, mut reader)) = patience.within(interrupt, introduction).await? else {
-        return Ok(());
-    };
     loop {
-        let mut read = BTreeMap::new();
-        let turn = turn(&mut member, &mut reader, printer, &mut read);
+        let read = Read::default();
+        let turn = turn(&mut member, reader, printer, &read);
         match patience.within(interrupt, turn).await {
             Ok(Some(Share::Rebalanced)) => {}
             Ok(Some(Share::Lost)) => member.forget(),
-            Ok(Some(Share::Done) | None) => return take_leave(&mut member, &read).await,
+            Ok(Some(Share::Done) | None) => return take_leave(&mut member, &read, FAREWELL).await,
             Err(failure) => {
-                // Why it ends is said already.
-                let _ = take_leave(&mut member, &read).await;
+                if let Err(also) = take_leave(&mut member, &read, HASTY_FAREWELL).await {
+                    tell(&also.to_string());
+                }
                 return Err(failure);
             }
         }
@@ -116,16 +124,16 @@ async fn in_group(
 }
 
 /// Commits what was printed and leaves. A coordinator that is gone is not waited for: the group will miss this member.
-async fn take_leave(member: &mut Member, read: &BTreeMap<i32, i64>) -> Result<(), Failure> {
+async fn take_leave(member: &mut Member, read: &Read, limit: Duration) -> Result<(), Failure> {
     let mut committed = Err(Failure::Refused(format!(
-        "what was read is not committed: the group did not answer within {} s",
-        FAREWELL.as_secs()
+        "what was read last may not be committed: the group did not answer within {} s",
+        limit.as_secs_f64()
     )));
     let words = async {
-        committed = member.commit(read).await;
+        committed = member.commit(read.take()).await;
         member.leave().await;
     };
-    let _ = timeout(FAREWELL, words).await;
+    let _ = timeout(limit, words).await;
     committed
 }
 
@@ -139,12 +147,12 @@ enum Share {
     Done,
 }
 
-/// Joins, and reads until others come or go. What is printed moves `read` on, which is complete wherever this is left.
+/// Joins, and reads until others come or go.
 async fn turn(
     member: &mut Member,
     reader: &mut Reader,
     printer: &mut Printer,
-    read: &mut BTreeMap<i32, i64>,
+    read: &Read,
 ) -> Result<Share, Failure> {
     let partitions = member.join().await?;
     tell(&format!(
@@ -152,51 +160,51 @@ async fn turn(
         member.id(),
         member.group()
     ));
-    *read = member.positions(&partitions).await?;
-    reader.read_from(&partitions, read.clone());
-    let ended = share(member, reader, printer, read).await?;
+    reader.read_from(&partitions, &member.positions(&partitions).await?);
+    // Side by side: a coordinator that is silent holds up no record.
+    let ended = tokio::select! {
+        printed = print_all(reader, printer, read) => printed.map(|()| Share::Done)?,
+        ended = stay(member, read) => ended?,
+    };
     if matches!(ended, Share::Rebalanced) {
         // Before others take the partitions over; what is refused is read once more.
-        let _ = member.commit(read).await;
+        let _ = member.commit(read.clone().into_inner()).await;
     }
     Ok(ended)
 }
 
-/// Reads this member's partitions.
-async fn share(
-    member: &mut Member,
-    reader: &mut Reader,
-    printer: &mut Printer,
-    read: &mut BTreeMap<i32, i64>,
-) -> Result<Share, Failure> {
+/// Says that it lives, and commits, until others come or go.
+async fn stay(member: &mut Member, read: &Read) -> Result<Share, Failure> {
     let (mut heartbeat, mut commit) = (ticks(HEARTBEAT), ticks(COMMIT));
-    while !printer.has_enough(reader) {
-        let records = {
-            // Held while the others are listened to: what it began must not begin anew at every tick.
-            let next = reader.next();
-            tokio::pin!(next);
-            loop {
-                tokio::select! {
-                    records = &mut next => break records?,
-                    _ = commit.tick() => member.commit(read).await?,
-                    _ = heartbeat.tick() => match member.heartbeat().await? {
-                        Standing::Stable => {}
-                        Standing::Rebalancing => return Ok(Share::Rebalanced),
-                        Standing::Unknown => return Ok(Share::Lost),
-                    },
-                }
-            }
-        };
-        let printed = printer.print(&records);
-        if printed == records.len() {
-            read.clone_from(&reader.positions);
-        }
-        // Enough came before the end of what was fetched: the rest belongs to whoever reads next.
-        for record in records.iter().take(printed).filter(|_| printed < records.len()) {
-            read.insert(record.partition, record.offset + 1);
+    loop {
+        tokio::select! {
+            _ = commit.tick() => member.commit(read.clone().into_inner()).await?,
+            _ = heartbeat.tick() => match member.heartbeat().await? {
+                Standing::Stable => {}
+                Standing::Rebalancing => return Ok(Share::Rebalanced),
+                Standing::Unknown => return Ok(Share::Lost),
+            },
         }
     }
-    Ok(Share::Done)
+}
+
+/// Reads and prints until it is enough.
+async fn print_all(reader: &mut Reader, printer: &mut Printer, read: &Read) -> Result<(), Failure> {
+    while !printer.has_enough(reader) {
+        // Heartbeats and Ctrl-C get their turn also where the output is slow to take a large answer.
+        tokio::task::yield_now().await;
+        let records = reader.next().await?;
+        let printed = printer.print(&records);
+        let mut read = read.borrow_mut();
+        match (records.get(printed), records.last()) {
+            // The rest belongs to whoever reads next.
+            (Some(next), _) => drop(read.insert(next.partition, next.offset)),
+            // All partitions are looked at once an answer, not once a batch.
+            (None, Some(last)) if reader.has_unread() => drop(read.insert(last.partition, last.offset + 1)),
+            (None, _) => read.extend(reader.positions()),
+        }
+    }
+    Ok(())
 }
 
 fn ticks(period: Duration) -> Interval {

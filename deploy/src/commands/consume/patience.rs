@@ -17,16 +17,16 @@ const GLANCE: Duration = Duration::from_millis(100);
 /// What is left of it, and how many records have come.
 pub struct Patience {
     clock: OsClock,
-    /// In seconds; endless without it.
-    limit: Option<f64>,
+    /// Endless without it.
+    limit: Option<Duration>,
     last: Cell<Monotonic>,
     printed: Cell<u64>,
     busy_with: RefCell<Option<String>>,
 }
 
 impl Patience {
-    /// Begins now. `limit` is in seconds.
-    pub fn new(limit: Option<f64>) -> Self {
+    /// Begins now.
+    pub fn new(limit: Option<Duration>) -> Self {
         let clock = OsClock::new();
         Self {
             limit,
@@ -77,12 +77,12 @@ impl Patience {
     fn lose(&self) -> Result<(), Failure> {
         let silent = self.clock.now().since(self.last.get());
         match self.limit {
-            Some(limit) if Duration::from_secs_f64(limit) < silent => {
+            Some(limit) if limit < silent => {
                 let busy = self.busy_with.borrow();
                 let why = busy
                     .as_ref()
                     .map_or_else(String::new, |what| format!("; it waited: {what}"));
-                let read = counted(self.printed(), "record");
+                let (limit, read) = (limit.as_secs_f64(), counted(self.printed(), "record"));
                 Err(Failure::Refused(format!(
                     "no record for {limit} s; {read} read{why}"
                 )))

@@ -1,6 +1,10 @@
-//! A record as it was read.
+//! A record as it was read, and the records of a batch.
 
 use bytes::Bytes;
+use wire::batch::Batch;
+
+/// How many bytes of records are given at once, or one record that is larger: a batch may hold far more than it seems to.
+const RECORDS_BYTES: usize = 64 << 20;
 
 /// One record.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,4 +23,68 @@ pub struct Record {
     pub value: Option<Bytes>,
     /// Its headers, in order.
     pub headers: Vec<(Bytes, Option<Bytes>)>,
+}
+
+/// Takes the records from `position` on, until there are enough for once; where reading goes on.
+///
+/// # Errors
+/// When the batch is damaged.
+pub fn records_of(
+    topic: &str,
+    partition: i32,
+    batch: &Batch,
+    position: i64,
+    records: &mut Vec<Record>,
+) -> Result<i64, wire::batch::BatchError> {
+    batch.check()?;
+    let next = batch.header.last_offset().saturating_add(1).max(position);
+    // Markers are the cluster's, not a user's.
+    if next == position || batch.header.attributes.is_control() {
+        return Ok(next);
+    }
+    let mut size = 0;
+    let mut stream = batch.stream(usize::MAX)?;
+    while let Some(record) = stream.next_record() {
+        let record = record?;
+        let offset = batch.header.base_offset + i64::from(record.offset_delta);
+        if offset < position {
+            continue;
+        }
+        if RECORDS_BYTES <= size {
+            return Ok(offset);
+        }
+        size += record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len) + size_of::<Record>();
+        let time = offsets_time(&batch.header, record.timestamp_delta);
+        records.push(owned(topic, partition, offset, time, &record));
+    }
+    Ok(next)
+}
+
+fn offsets_time(header: &wire::batch::BatchHeader, delta: i64) -> i64 {
+    match header.attributes.timestamp_type() {
+        wire::batch::TimestampType::CreateTime => header.base_timestamp.wrapping_add(delta),
+        wire::batch::TimestampType::LogAppendTime => header.max_timestamp,
+    }
+}
+
+fn owned(
+    topic: &str,
+    partition: i32,
+    offset: i64,
+    timestamp: i64,
+    record: &wire::batch::Record<'_>,
+) -> Record {
+    let bytes = |part: Option<&[u8]>| part.map(Bytes::copy_from_slice);
+    let headers = record
+        .headers
+        .map(|header| (Bytes::copy_from_slice(header.key), bytes(header.value)));
+    Record {
+        topic: topic.to_owned(),
+        partition,
+        offset,
+        timestamp,
+        key: bytes(record.key),
+        value: bytes(record.value),
+        headers: headers.collect(),
+    }
 }

@@ -7,6 +7,7 @@ use wire::messages::describe_groups::DescribedGroup;
 use wire::messages::{DescribeGroupsRequest, DescribeGroupsResponse};
 use wire::{ApiVersion, ErrorCode};
 
+use crate::address::Address;
 use crate::cluster::refusal::refuse;
 use crate::cluster::{Cluster, committed, coordinator, offsets};
 use crate::commands::consume::protocol;
@@ -63,7 +64,11 @@ pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Resu
     Ok(())
 }
 
-async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, Failure> {
+/// What its coordinator says of a group, a refusal too, and where that is.
+pub(super) async fn described(
+    cluster: &mut Cluster,
+    group: &str,
+) -> Result<(DescribedGroup, Address), Failure> {
     let question = DescribeGroupsRequest {
         groups: vec![group.to_owned()],
         ..Default::default()
@@ -75,8 +80,13 @@ async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, Failure> 
     let asked = coordinator::ask(cluster, group, 6, &question, code).await?;
     let described = asked.answer.groups.into_iter().next();
     let described = described.ok_or_else(|| Failure::Refused(format!("{group}: the answer is empty")))?;
+    Ok((described, asked.coordinator))
+}
+
+async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, Failure> {
+    let (described, coordinator) = described(cluster, group).await?;
     refuse(described.error_code, described.error_message.as_deref(), group)?;
-    let known = committed::offsets(cluster, group, None).await?;
+    let known = committed::offsets(cluster, group).await?;
     if described.group_state == DEAD && known.is_empty() {
         return Err(Failure::Refused(format!(
             "{group}: there is no such group; `millrace group list` shows what there is"
@@ -112,7 +122,7 @@ async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, Failure> 
         group: group.to_owned(),
         state: described.group_state,
         assignor: described.protocol_data,
-        coordinator: asked.coordinator.to_string(),
+        coordinator: coordinator.to_string(),
         lag: partitions.iter().filter_map(|one| one.lag).sum(),
         members,
         partitions,
@@ -153,10 +163,13 @@ async fn ends(cluster: &mut Cluster, wanted: &BTreeSet<(String, i32)>) -> BTreeM
         let Ok(topic) = cluster.topic(name).await else {
             continue;
         };
-        let ends = offsets::ends_known(cluster, &topic, &partitions).await;
+        let spans = offsets::known(cluster, &topic, &partitions, offsets::Place::End)
+            .await
+            .unwrap_or_default();
         found.extend(
-            ends.into_iter()
-                .map(|(partition, end)| ((name.clone(), partition), end)),
+            spans
+                .into_iter()
+                .filter_map(|(partition, span)| Some(((name.clone(), partition), span.ok()?.end))),
         );
     }
     found

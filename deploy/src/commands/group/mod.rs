@@ -1,7 +1,10 @@
-//! `millrace group`: which groups there are, who is in them, and how far behind they are.
+//! `millrace group`: which groups there are, who is in them, how far behind they are, and where they go on.
 
+mod delete;
 mod describe;
 mod list;
+mod reset;
+mod scope;
 
 use clap::Subcommand;
 
@@ -28,6 +31,12 @@ pub enum GroupCommand {
         #[arg(required = true)]
         groups: Vec<String>,
     },
+    /// Move the offsets of a group without members; without --execute it is only shown.
+    ResetOffsets(reset::ResetArgs),
+    /// Delete groups without members, and their offsets.
+    Delete(delete::DeleteArgs),
+    /// Delete the offsets of a group in topics that it no longer reads.
+    DeleteOffsets(delete::DeleteOffsetsArgs),
 }
 
 /// Carries out a command on groups.
@@ -44,5 +53,8 @@ pub async fn run(command: &GroupCommand, style: Style) -> Result<(), Failure> {
             let mut cluster = Cluster::connect(&at.access()?).await?;
             describe::run(&mut cluster, groups, style).await
         }
+        GroupCommand::ResetOffsets(args) => reset::run(args, style).await,
+        GroupCommand::Delete(args) => delete::groups(args, style).await,
+        GroupCommand::DeleteOffsets(args) => delete::offsets(args, style).await,
     }
 }

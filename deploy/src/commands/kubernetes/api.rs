@@ -71,12 +71,7 @@ impl InCluster {
     }
 
     fn found() -> Result<Self, String> {
-        let variable = |wanted: &str| {
-            let found = host::environment().into_iter().find(|(name, _)| name == wanted);
-            found
-                .map(|(_, value)| value)
-                .ok_or(format!("{wanted} is not set"))
-        };
+        let variable = |name: &str| host::variable(name).ok_or(format!("{name} is not set"));
         let (host, port) = (
             variable("KUBERNETES_SERVICE_HOST")?,
             variable("KUBERNETES_SERVICE_PORT")?,

@@ -1,9 +1,13 @@
 //! The command line of `produce`.
 
+use std::time::Duration;
+
 use clap::Args;
+use encoding_rs::Encoding;
 use wire::codec::Codec;
 
 use crate::commands::options::{Acks, Bootstrap};
+use crate::typed::seconds;
 
 /// Options of `produce`.
 #[derive(Debug, Args)]
@@ -32,8 +36,36 @@ pub struct ProduceArgs {
     #[arg(long, value_name = "RECORDS", value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     pub throughput: Option<u64>,
     /// Seconds after which what is not written is given up.
-    #[arg(long, value_name = "SECONDS", default_value_t = 120)]
-    pub timeout: u64,
+    #[arg(long, value_name = "SECONDS", default_value = "120", value_parser = seconds)]
+    pub timeout: Duration,
+    /// How the input is saved, such as latin1 or shift_jis; it is written as UTF-8. UTF-16 is known without this.
+    #[arg(long, value_name = "NAME", value_parser = encoding)]
+    pub encoding: Option<&'static Encoding>,
+    /// The input is no text: a record is all bytes up to a line feed, carriage returns and byte order marks too.
+    #[arg(long, conflicts_with = "encoding")]
+    pub raw: bool,
+    /// Leave out lines that are empty or blank; with --key-separator they always are.
+    #[arg(long)]
+    pub skip_empty: bool,
+}
+
+impl ProduceArgs {
+    /// How long an answer is waited for. A timeout of 0 asks for one attempt, which needs some time.
+    pub const fn patience(&self) -> Duration {
+        if self.timeout.is_zero() {
+            Duration::from_secs(3)
+        } else {
+            self.timeout
+        }
+    }
+}
+
+fn encoding(name: &str) -> Result<&'static Encoding, String> {
+    let named = |name: &str| Encoding::for_label_no_replacement(name.as_bytes());
+    let found = named(name).or_else(|| named(&name.replace('-', "")));
+    found.ok_or_else(|| {
+        "an encoding such as utf-8, utf-16le, latin1, windows-1251, shift_jis or gbk".to_owned()
+    })
 }
 
 /// The codec of a name on the command line.

@@ -5,25 +5,27 @@
 
 pub mod args;
 mod deliver;
+mod input;
 mod murmur;
 mod rounds;
 
 use std::collections::BTreeMap;
-use std::io::BufRead as _;
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use host::{Clock, OsClock};
 use serde::Serialize;
 use tokio::sync::mpsc;
 
-use crate::cluster::{Cluster, producer_id};
+use crate::cluster::{Cluster, Topic, producer_id};
 use crate::commands::options::Acks;
 use crate::outcome::Failure;
 use crate::terminal::table::counted;
-use crate::terminal::{Style, say, say_json};
+use crate::terminal::{Style, say, say_json, tell};
 
 use args::ProduceArgs;
 use deliver::{Delivery, PartitionWritten};
+use input::Form;
 use rounds::{Producer, Rounds};
 
 /// How many lines wait between the reader and the sender.
@@ -48,17 +50,10 @@ struct Written {
 pub async fn run(args: &ProduceArgs, style: Style) -> Result<(), Failure> {
     let clock = OsClock::new();
     let began = clock.now();
-    let mut cluster = Cluster::connect(&args.at.access()?).await?;
-    let topic = cluster.topic(&args.topic).await?;
-    if let Some(only) = args.partition {
-        topic.expect_partition(only)?;
-    }
-    let idempotent = args.acks == Acks::All && !args.no_idempotence;
-    let producer = match idempotent {
-        true => Some(producer(&mut cluster).await?),
-        false => None,
-    };
-    let mut lines = lines_of_input();
+    let mut why = "no broker answers";
+    let begun = tokio::time::timeout(args.patience(), begin(args, &mut why)).await;
+    let (cluster, topic, producer) = begun.map_err(|_| deliver::late(args.timeout, why))??;
+    let (mut lines, reading) = lines_of_input(args);
     let mut rounds = Rounds::new(args, &topic, producer);
     let mut delivery = Delivery::new(cluster, topic, args);
     let (mut waiting, mut ended) = (Vec::new(), false);
@@ -82,11 +77,13 @@ pub async fn run(args: &ProduceArgs, style: Style) -> Result<(), Failure> {
         }
         let batches = rounds.next(&mut waiting, clock.wall().0)?;
         for batch in &batches {
-            records += batch.records as u64;
+            records += batch.lines.len() as u64;
             bytes += batch.plain_bytes as u64;
         }
         delivery.send(batches).await?;
+        rounds.stay_below(delivery.refused_bytes);
     }
+    reading.join().expect("reading does not panic")?;
     let seconds = clock.now().since(began).as_secs_f64();
     let topic = args.topic.clone();
     let partitions = delivery.written.into_values().collect();
@@ -123,35 +120,56 @@ fn due(rate: u64, passed: Duration) -> u64 {
     1 + u64::try_from(passed.as_micros() * u128::from(rate) / 1_000_000).unwrap_or(u64::MAX - 1)
 }
 
-async fn producer(cluster: &mut Cluster) -> Result<Producer, Failure> {
-    let (id, epoch) = producer_id::new(cluster).await?;
-    Ok(Producer {
-        id,
-        epoch,
-        next: BTreeMap::new(),
-    })
+/// Connections, the topic, and a producer id where one is wanted. `why` is what is waited for.
+async fn begin(args: &ProduceArgs, why: &mut &str) -> Result<(Cluster, Topic, Option<Producer>), Failure> {
+    let mut cluster = Cluster::connect(&args.at.access()?).await?;
+    let topic = cluster.topic(&args.topic).await?;
+    if let Some(only) = args.partition {
+        topic.expect_partition(only)?;
+    }
+    if args.acks != Acks::All || args.no_idempotence {
+        return Ok((cluster, topic, None));
+    }
+    *why = "no producer id; `millrace status` shows whether the controllers have a quorum";
+    let (id, epoch) = producer_id::new(&mut cluster).await?;
+    let next = BTreeMap::new();
+    Ok((cluster, topic, Some(Producer { id, epoch, next })))
 }
 
-/// The lines of standard input, without their ends. Read on a thread of its own, since reading blocks.
-fn lines_of_input() -> mpsc::Receiver<Vec<u8>> {
+/// The lines of standard input, and how it ended. Read on a thread of its own, since reading blocks.
+fn lines_of_input(args: &ProduceArgs) -> (mpsc::Receiver<Vec<u8>>, JoinHandle<Result<(), Failure>>) {
     let (sender, lines) = mpsc::channel(LINES_AHEAD);
-    std::thread::spawn(move || {
-        let mut input = std::io::stdin().lock();
-        loop {
-            let mut line = Vec::new();
-            match input.read_until(b'\n', &mut line) {
-                Ok(0) | Err(_) => return,
-                Ok(_) => {}
+    let form = if args.raw {
+        Form::Raw
+    } else {
+        Form::Text(args.encoding)
+    };
+    // Both may be meant, so they are written as they are, and the first of each is named.
+    let mut blank = (!args.raw && !args.skip_empty && args.key_separator.is_none())
+        .then_some("is blank, and is a record like any other; --skip-empty leaves such lines out");
+    let mut foreign = (!args.raw).then_some(
+        "is not UTF-8 text, and is written as it is; --encoding latin1, or another, converts the input",
+    );
+    let reading = std::thread::spawn(move || {
+        let mut number = 1_u64;
+        let ended = input::lines(std::io::stdin().lock(), form, |line| {
+            let odd = blank.take_if(|_| line.trim_ascii().is_empty());
+            if let Some(odd) =
+                odd.or_else(|| foreign.take_if(|_| line.contains(&0) || str::from_utf8(&line).is_err()))
+            {
+                tell(&format!("warning: line {number} {odd}"));
             }
-            if line.last() == Some(&b'\n') {
-                line.pop();
-            }
-            if sender.blocking_send(line).is_err() {
-                return;
-            }
-        }
+            number += 1;
+            sender.blocking_send(line).is_ok()
+        });
+        ended.map_err(|error| {
+            Failure::machine(
+                &format!("standard input cannot be read from line {number} on"),
+                &error,
+            )
+        })
     });
-    lines
+    (lines, reading)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use wire::batch::{BatchBuilder, ProducerState};
+use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
 use super::args::ProduceArgs;
@@ -31,12 +31,40 @@ pub struct Producer {
 pub struct Ready {
     /// Where it goes.
     pub partition: i32,
-    /// How many records it has.
-    pub records: usize,
+    /// The numbers of the lines that are its records.
+    pub lines: Vec<u64>,
     /// How many bytes their keys and values have.
     pub plain_bytes: usize,
     /// The batch.
     pub batch: Bytes,
+}
+
+impl Ready {
+    /// The same records as two batches, with the same sequences; none of a single record.
+    pub fn halves(&self) -> Option<[Self; 2]> {
+        let middle = Some(self.lines.len() / 2).filter(|middle| 0 < *middle)?;
+        let whole = Batch::parse(&self.batch).ok()?;
+        let (header, body) = (&whole.header, whole.body(2 * BATCH_BYTES_MAX).ok()?);
+        let codec = Codec::from_id(header.attributes.codec_id())?;
+        let mut records = whole.records(&body).flatten();
+        Some([0..middle, middle..self.lines.len()].map(|part| {
+            let producer = (0 <= header.producer_id).then(|| ProducerState {
+                id: header.producer_id,
+                epoch: header.producer_epoch,
+                base_sequence: sequence_after(header.base_sequence, part.start),
+            });
+            let mut open = Open::new(codec);
+            for (line, record) in self.lines[part].iter().zip(&mut records) {
+                open.append(
+                    *line,
+                    header.base_timestamp,
+                    record.key,
+                    record.value.unwrap_or_default(),
+                );
+            }
+            open.close(self.partition, producer)
+        }))
+    }
 }
 
 /// What becomes of lines.
@@ -45,6 +73,8 @@ pub struct Rounds {
     partitions: Vec<i32>,
     only: Option<i32>,
     separator: Option<Vec<u8>>,
+    skips_empty: bool,
+    batch_bytes_max: usize,
     codec: Codec,
     producer: Option<Producer>,
     /// Where lines without a key go at present: one partition until its batch is full.
@@ -54,7 +84,37 @@ pub struct Rounds {
 
 struct Open {
     builder: BatchBuilder,
+    lines: Vec<u64>,
     plain_bytes: usize,
+}
+
+impl Open {
+    fn new(codec: Codec) -> Self {
+        Self {
+            builder: BatchBuilder::new(codec),
+            lines: Vec::new(),
+            plain_bytes: 0,
+        }
+    }
+
+    fn append(&mut self, line: u64, now_ms: i64, key: Option<&[u8]>, value: &[u8]) {
+        self.builder.append(now_ms, key, Some(value), &[]);
+        self.lines.push(line);
+        self.plain_bytes += key.map_or(0, <[u8]>::len) + value.len();
+    }
+
+    fn close(self, partition: i32, producer: Option<ProducerState>) -> Ready {
+        let builder = match producer {
+            None => self.builder,
+            Some(producer) => self.builder.producer(producer),
+        };
+        Ready {
+            partition,
+            lines: self.lines,
+            plain_bytes: self.plain_bytes,
+            batch: builder.build(),
+        }
+    }
 }
 
 impl Rounds {
@@ -64,11 +124,18 @@ impl Rounds {
             partitions: topic.leaders.keys().copied().collect(),
             only: args.partition,
             separator: args.key_separator.as_ref().map(|text| text.clone().into_bytes()),
+            skips_empty: args.skip_empty,
+            batch_bytes_max: BATCH_BYTES_MAX,
             codec: args.compression,
             producer,
             sticky: 0,
             lines: 0,
         }
+    }
+
+    /// The topic has refused a batch of this size.
+    pub fn stay_below(&mut self, bytes: usize) {
+        self.batch_bytes_max = BATCH_BYTES_MAX.min(bytes / 2);
     }
 
     /// The batches of one request, from lines of which the next stands last. Lines for which there is no room stay.
@@ -79,6 +146,11 @@ impl Rounds {
     pub fn next(&mut self, lines: &mut Vec<Vec<u8>>, now_ms: i64) -> Result<Vec<Ready>, Failure> {
         let mut open: BTreeMap<i32, Open> = BTreeMap::new();
         while let Some(line) = lines.last() {
+            if line.trim_ascii().is_empty() && (self.skips_empty || self.split(line).is_err()) {
+                self.lines += 1;
+                lines.pop();
+                continue;
+            }
             let placed = self
                 .split(line)
                 .and_then(|(key, value)| Ok((key, value, self.partition(key)?)));
@@ -88,20 +160,16 @@ impl Rounds {
                 placed => placed?,
             };
             let size = key.map_or(0, <[u8]>::len) + value.len();
-            let batch = open.entry(partition).or_insert_with(|| Open {
-                builder: BatchBuilder::new(self.codec),
-                plain_bytes: 0,
-            });
-            if 0 < batch.builder.count() && BATCH_BYTES_MAX < batch.builder.body_size() + size {
+            let batch = open.entry(partition).or_insert_with(|| Open::new(self.codec));
+            if 0 < batch.builder.count() && self.batch_bytes_max < batch.builder.body_size() + size {
                 if key.is_none() && self.only.is_none() && open.len() < self.partitions.len() {
                     self.sticky += 1;
                     continue;
                 }
                 break;
             }
-            batch.builder.append(now_ms, key, Some(value), &[]);
-            batch.plain_bytes += size;
             self.lines += 1;
+            batch.append(self.lines, now_ms, key, value);
             lines.pop();
         }
         self.sticky += 1;
@@ -112,26 +180,17 @@ impl Rounds {
     }
 
     fn close(&mut self, partition: i32, open: Open) -> Ready {
-        let records = open.builder.count();
-        let builder = match &mut self.producer {
-            None => open.builder,
-            Some(producer) => {
-                let next = producer.next.entry(partition).or_default();
-                let base_sequence = *next;
-                *next = sequence_after(base_sequence, records);
-                open.builder.producer(ProducerState {
-                    id: producer.id,
-                    epoch: producer.epoch,
-                    base_sequence,
-                })
+        let producer = self.producer.as_mut().map(|producer| {
+            let next = producer.next.entry(partition).or_default();
+            let base_sequence = *next;
+            *next = sequence_after(base_sequence, open.lines.len());
+            ProducerState {
+                id: producer.id,
+                epoch: producer.epoch,
+                base_sequence,
             }
-        };
-        Ready {
-            partition,
-            records,
-            plain_bytes: open.plain_bytes,
-            batch: builder.build(),
-        }
+        });
+        open.close(partition, producer)
     }
 
     fn split<'a>(&self, line: &'a [u8]) -> Result<(Option<&'a [u8]>, &'a [u8]), Failure> {
@@ -173,13 +232,14 @@ fn sequence_after(base: i32, records: usize) -> i32 {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
-    use wire::batch::Batch;
 
     fn rounds(separator: Option<&str>, partitions: i32) -> Rounds {
         Rounds {
             partitions: (0..partitions).collect(),
             only: None,
             separator: separator.map(|text| text.as_bytes().to_vec()),
+            skips_empty: false,
+            batch_bytes_max: BATCH_BYTES_MAX,
             codec: Codec::None,
             producer: Some(Producer {
                 id: 7,
@@ -200,7 +260,7 @@ mod tests {
         let mut rounds = rounds(None, 3);
         let first = rounds.next(&mut lines(&["a", "b"]), 5).unwrap();
         let second = rounds.next(&mut lines(&["c"]), 5).unwrap();
-        assert_eq!((first.len(), first[0].partition, first[0].records), (1, 0, 2));
+        assert_eq!((first.len(), first[0].partition, first[0].lines.len()), (1, 0, 2));
         assert_eq!((second.len(), second[0].partition), (1, 1));
     }
 
@@ -222,7 +282,7 @@ mod tests {
     fn a_key_is_split_off_and_decides_the_partition() {
         let mut rounds = rounds(Some(":"), 12);
         let ready = rounds.next(&mut lines(&["21:x:y", "21:z"]), 5).unwrap();
-        assert_eq!((ready.len(), ready[0].records), (1, 2));
+        assert_eq!((ready.len(), ready[0].lines.len()), (1, 2));
         let batch = Batch::parse(&ready[0].batch).unwrap();
         let body = batch.body(100).unwrap();
         let record = batch.records(&body).next().unwrap().unwrap();
@@ -234,7 +294,7 @@ mod tests {
         let mut rounds = rounds(Some(":"), 1);
         let mut waiting = lines(&["a:b", "nothing", "c:d"]);
         let before = rounds.next(&mut waiting, 5).unwrap();
-        assert_eq!((before.len(), before[0].records), (1, 1));
+        assert_eq!((before.len(), before[0].lines.len()), (1, 1));
         let refused = rounds.next(&mut waiting, 5).unwrap_err();
         assert_eq!(
             refused.to_string(),

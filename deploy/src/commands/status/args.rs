@@ -4,6 +4,7 @@ use clap::Args;
 
 use crate::address::Address;
 use crate::commands::options::Bootstrap;
+use crate::typed::List;
 
 /// Options of `status`.
 #[derive(Debug, Args)]
@@ -12,16 +13,11 @@ pub struct StatusArgs {
     #[command(flatten)]
     pub at: Bootstrap,
     /// Controllers to ask about the quorum, HOST:PORT, separated by commas; left out, brokers are asked where they are.
-    #[arg(
-        long,
-        value_name = "HOST:PORT",
-        value_delimiter = ',',
-        env = "MILLRACE_CONTROLLERS"
-    )]
-    pub controllers: Vec<Address>,
+    #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
+    pub controllers: Vec<List<Address>>,
     /// End with exit code 1, and say why, when something is wrong or cannot be asked; with 0 when all is well.
     ///
-    /// Wrong is: no controller leads, a controller is silent or serves reads only, a broker is fenced or does not answer for
+    /// Wrong is: no controller leads, a controller is silent, still learns or serves reads only, a broker is fenced or does not answer for
     /// its disks, a log directory is full or offline, a certificate has ended or ends within 30 days, a partition has no
     /// leader, or fewer in-sync replicas than min.insync.replicas. A partition that is not on all of its replicas is shown
     /// and not wrong: after a start replicas catch up, and every write is safe meanwhile.

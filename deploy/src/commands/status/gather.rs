@@ -13,6 +13,7 @@ use crate::cluster::access::Access;
 use crate::cluster::ask::{self, BrokerView, ClusterView, TopicView};
 use crate::cluster::client::Client;
 use crate::outcome::{ClientError, Failure};
+use crate::typed::all;
 
 /// How long a broker that answered may then be silent: a status is asked for when things are bad.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -34,7 +35,7 @@ pub async fn look(args: &StatusArgs, access: &Access) -> Result<StatusView, Fail
 
 /// What controllers alone can tell.
 async fn without_brokers(args: &StatusArgs, access: &Access, error: &ClientError) -> StatusView {
-    let quorum = quorum::by_controllers(&access.to(args.controllers.clone())).await;
+    let quorum = quorum::by_controllers(&access.to(all(&args.controllers))).await;
     let mut certificates = certificates::Found::here(access);
     certificates.add_controllers(&quorum);
     StatusView {
@@ -114,7 +115,7 @@ async fn quorum(
     const WHAT: &str = "the quorum";
     let brokers = cluster.map_or(&[][..], |cluster| &cluster.brokers);
     if !args.controllers.is_empty() {
-        return Some(quorum::by_controllers(&client.access().to(args.controllers.clone())).await);
+        return Some(quorum::by_controllers(&client.access().to(all(&args.controllers))).await);
     }
     let mut refused = Vec::new();
     let cluster_id = cluster.map(|cluster| cluster.cluster_id.as_str());

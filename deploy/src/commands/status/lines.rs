@@ -122,7 +122,7 @@ fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
             text(one.address.clone()),
             text(one.log_end.map(|end| end.to_string())),
             text(one.lag.map(|lag| lag.to_string())),
-            state,
+            state + if one.learns { ", no vote yet" } else { "" },
         ]
     };
     let rows: Vec<_> = quorum.controllers.iter().map(row).collect();

@@ -53,6 +53,8 @@ pub struct ControllerView {
     pub state: String,
     /// Whether it answers: this command or, where it was not asked, its leader.
     pub answers: bool,
+    /// Whether it is to have a vote and has none yet.
+    pub learns: bool,
     /// The end of its metadata log.
     pub log_end: Option<i64>,
     /// How many records it is behind the leader.
@@ -106,15 +108,25 @@ fn described(log: &ResponsePartitionData, nodes: &[Node], cluster_id: Option<&st
         .find(|voter| voter.replica_id == log.leader_id);
     // Versions before 1 tell no times at all, not even the leader's: then nothing is known of silence.
     let now_ms = own.map(|own| own.last_fetch_timestamp).filter(|now| 0 <= *now);
-    let controllers = log.current_voters.iter().map(|voter| {
+    // Of those without a vote, only who is to have one is among the nodes.
+    let learners = log
+        .observers
+        .iter()
+        .filter(|one| nodes.iter().any(|node| node.node_id == one.replica_id));
+    let members = (log.current_voters.iter().map(|one| (one, false))).chain(learners.map(|one| (one, true)));
+    let controllers = members.map(|(voter, learns)| {
         let heard_at = Some(voter.last_fetch_timestamp).filter(|at| 0 <= *at);
         let ago_ms = |now: i64| heard_at.map(|at| now.saturating_sub(at));
         let silence = now_ms.and_then(|now| silence(ago_ms(now)));
-        let is_leader = voter.replica_id == log.leader_id;
-        let role = if is_leader { LEADER } else { "follower" };
+        let role = match (learns, voter.replica_id == log.leader_id) {
+            (true, _) => "learner",
+            (false, true) => LEADER,
+            (false, false) => "follower",
+        };
         ControllerView {
             id: Some(voter.replica_id),
             address: address_of(voter.replica_id, nodes),
+            learns,
             answers: silence.is_none(),
             state: silence.unwrap_or_else(|| role.to_owned()),
             log_end: Some(voter.log_end_offset).filter(|end| 0 <= *end),
@@ -183,7 +195,7 @@ fn judge(answers: Vec<(Address, Result<StatusReply, String>)>) -> QuorumView {
         .map(|(address, answer)| leading.view_of(address, answer))
         .collect();
     let unasked: Vec<ControllerView> = leading
-        .voters()
+        .members()
         .filter(|voter| !controllers.iter().any(|known| known.id == Some(voter.id)))
         .map(|voter| leading.view_of_unasked(voter))
         .collect();
@@ -203,8 +215,15 @@ fn judge(answers: Vec<(Address, Result<StatusReply, String>)>) -> QuorumView {
 struct Leading<'a>(Option<&'a StatusReply>);
 
 impl<'a> Leading<'a> {
-    fn voters(&self) -> impl Iterator<Item = &'a VoterStatus> {
-        self.0.into_iter().flat_map(|leader| &leader.voters)
+    fn members(&self) -> impl Iterator<Item = &'a VoterStatus> {
+        self.0
+            .into_iter()
+            .flat_map(|leader| leader.voters.iter().chain(&leader.learners))
+    }
+
+    fn learns(&self, id: i32) -> bool {
+        self.0
+            .is_some_and(|leader| leader.learners.iter().any(|one| one.id == id))
     }
 
     fn is(&self, id: i32) -> bool {
@@ -212,7 +231,7 @@ impl<'a> Leading<'a> {
     }
 
     fn end_of(&self, id: i32) -> Option<i64> {
-        self.voters().find(|voter| voter.id == id)?.log_end
+        self.members().find(|voter| voter.id == id)?.log_end
     }
 
     /// How far an end is behind the leader's own.
@@ -225,7 +244,7 @@ impl<'a> Leading<'a> {
     fn view_of(&self, address: &Address, answer: &Result<StatusReply, String>) -> ControllerView {
         let told = answer.as_ref().ok();
         let by_address = || {
-            self.voters()
+            self.members()
                 .find(|voter| voter.address == address.to_string())
                 .map(|voter| voter.id)
         };
@@ -237,6 +256,7 @@ impl<'a> Leading<'a> {
             id,
             address: Some(address.to_string()),
             answers: told.is_some(),
+            learns: id.is_some_and(|id| self.learns(id)),
             state: match answer {
                 Ok(reply) if reply.role == LEADER && !self.is(reply.id) => {
                     format!("{LEADER} (deposed or without a quorum)")
@@ -256,6 +276,7 @@ impl<'a> Leading<'a> {
         ControllerView {
             id: Some(voter.id),
             address: Some(voter.address.clone()),
+            learns: self.learns(voter.id),
             answers: silence.is_none(),
             state: silence.unwrap_or_else(|| "was not asked".to_owned()),
             log_end: voter.log_end,

@@ -115,6 +115,7 @@ fn what_cannot_be_asked_is_unknown_and_not_well() {
 
 fn controller(id: i32, state: &str, answers: bool) -> ControllerView {
     ControllerView {
+        learns: false,
         id: Some(id),
         address: Some(format!("127.0.0.1:{id}")),
         state: state.to_owned(),

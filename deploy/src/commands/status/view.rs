@@ -41,6 +41,13 @@ impl StatusView {
             }
             let silent = quorum.controllers.iter().filter(|one| !one.answers);
             found.extend(silent.map(|one| format!("{} {}", called(one), one.state)));
+            let learners = quorum.controllers.iter().filter(|one| one.learns);
+            found.extend(learners.map(|one| {
+                format!(
+                    "{} has no vote until it has caught up; stop no other before",
+                    called(one)
+                )
+            }));
             let held = quorum.controllers.iter();
             found.extend(held.filter_map(|one| {
                 let why = one.quarantine.as_ref()?;

@@ -8,7 +8,7 @@ use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
 
 use crate::cluster::ask::CHANGE_TIMEOUT_MS;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse;
+use crate::cluster::refusal::refuse_change;
 use crate::commands::config::spelling::with_suggestion;
 use crate::commands::config::target::Target;
 use crate::commands::config::warnings;
@@ -78,7 +78,7 @@ pub async fn run(args: &CreateArgs, style: Style) -> Result<(), Failure> {
         .ok_or_else(|| Failure::Refused(format!("{name}: the answer is empty")))?;
     let exists = result.error_code == ErrorCode::TOPIC_ALREADY_EXISTS && args.if_not_exists;
     if !exists {
-        let refused = refuse(result.error_code, result.error_message.as_deref(), name);
+        let refused = refuse_change(result.error_code, result.error_message.as_deref(), name);
         let keys = configs.iter().map(|(key, _)| key);
         with_suggestion(refused, &Target::Topic(name.clone()), keys)?;
     }

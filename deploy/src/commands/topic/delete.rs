@@ -7,7 +7,7 @@ use wire::messages::delete_topics::DeleteTopicState;
 
 use crate::cluster::ask::CHANGE_TIMEOUT_MS;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse;
+use crate::cluster::refusal::refuse_change;
 use crate::outcome::Failure;
 use crate::terminal::{Style, say, say_json};
 
@@ -52,7 +52,7 @@ pub async fn run(
     for result in &answer.responses {
         let name = result.name.clone().unwrap_or_default();
         let absent = result.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION && missing == Missing::IsFine;
-        match refuse(result.error_code, result.error_message.as_deref(), &name) {
+        match refuse_change(result.error_code, result.error_message.as_deref(), &name) {
             Err(failure) if !absent => refused.push(failure.to_string()),
             _ => deleted.push(Deleted {
                 topic: name,

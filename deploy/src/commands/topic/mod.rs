@@ -1,5 +1,6 @@
-//! `millrace topic`: create, list, describe and delete.
+//! `millrace topic`: create, list, describe, alter and delete.
 
+mod alter;
 mod create;
 mod delete;
 mod describe;
@@ -12,6 +13,7 @@ use crate::commands::options::Bootstrap;
 use crate::outcome::Failure;
 pub use crate::terminal::Style;
 
+use alter::AlterArgs;
 use create::CreateArgs;
 use delete::Missing;
 
@@ -34,6 +36,8 @@ pub enum TopicCommand {
         /// Their names; none means all.
         names: Vec<String>,
     },
+    /// Give a topic more partitions; `millrace config set` changes its configuration.
+    Alter(AlterArgs),
     /// Delete topics and everything in them.
     Delete {
         /// Where the cluster is.
@@ -55,6 +59,7 @@ pub enum TopicCommand {
 pub async fn run(command: &TopicCommand, style: Style) -> Result<(), Failure> {
     match command {
         TopicCommand::Create(args) => create::run(args, style).await,
+        TopicCommand::Alter(args) => alter::run(args, style).await,
         TopicCommand::List { at } => {
             let mut client = Client::connect(&at.access()?).await?;
             list::run(&mut client, style).await

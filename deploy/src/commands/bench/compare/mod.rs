@@ -163,12 +163,8 @@ async fn one(
 
 /// The folder with Apache Kafka's jars.
 fn jars(args: &CompareArgs) -> Result<PathBuf, Failure> {
-    let environment: BTreeMap<String, String> = host::environment().into_iter().collect();
-    let cache = environment.get("XDG_CACHE_HOME").map(PathBuf::from).or_else(|| {
-        environment
-            .get("HOME")
-            .map(|home| PathBuf::from(home).join(".cache"))
-    });
+    let folder = |name| host::variable(name).map(PathBuf::from);
+    let cache = folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache")));
     let cached = || cache.map(|cache| cache.join(format!("millrace/kafka-{KAFKA}")));
     let missing = |line: String| Failure::Usage(vec![line]);
     let folder = args.kafka_lib.clone().or_else(cached);

@@ -1,0 +1,140 @@
+//! Lists, spans of time and moments, as people type them.
+
+use std::fmt::Display;
+use std::str::FromStr;
+use std::time::Duration;
+
+use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime};
+
+/// What stands for "without end": a hundred years, which every clock can still add.
+const ENDLESS: Duration = Duration::from_hours(100 * 365 * 24);
+
+/// One or more, with any number of commas and blanks between and around them.
+#[derive(Debug, Clone)]
+pub struct List<T>(pub Vec<T>);
+
+impl<T: FromStr<Err: Display>> FromStr for List<T> {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        // Docker hands on the quotes of a file of variables.
+        let words = text.split(|letter: char| matches!(letter, ',' | '"' | '\'') || letter.is_whitespace());
+        let read: Result<Vec<T>, _> = words.filter(|word| !word.is_empty()).map(str::parse).collect();
+        match read.map_err(|error| error.to_string())? {
+            none if none.is_empty() => Err("the list is empty".to_owned()),
+            some => Ok(Self(some)),
+        }
+    }
+}
+
+/// What an option names that may be repeated.
+pub fn all<T: Clone>(lists: &[List<T>]) -> Vec<T> {
+    lists.iter().flat_map(|list| list.0.clone()).collect()
+}
+
+/// Seconds, or a number with its unit; `-1` and `inf` are without end.
+///
+/// # Errors
+/// A sentence with examples.
+pub fn seconds(text: &str) -> Result<Duration, String> {
+    const UNITS: [(&str, f64); 5] = [
+        ("ms", 0.001),
+        ("s", 1.0),
+        ("m", 60.0),
+        ("h", 3600.0),
+        ("d", 86_400.0),
+    ];
+    let text = text.trim();
+    let with_unit = UNITS
+        .iter()
+        .find_map(|(unit, factor)| Some((text.strip_suffix(unit)?, *factor)));
+    let (count, factor) = with_unit.unwrap_or((text, 1.0));
+    match count.trim_end().parse::<f64>() {
+        Ok(count) if 0.0 <= count => {
+            Ok(Duration::try_from_secs_f64(count * factor).map_or(ENDLESS, |span| span.min(ENDLESS)))
+        }
+        _ if text == "-1" => Ok(ENDLESS),
+        _ => {
+            Err("seconds such as 30 or 0.5, or with a unit: 500ms, 2m, 12h, 7d; -1 is without end".to_owned())
+        }
+    }
+}
+
+/// Milliseconds since 1970 of a date, or a date and a time: in UTC unless a zone is given, as with Kafka's tools.
+///
+/// # Errors
+/// A sentence with examples.
+pub fn moment(text: &str) -> Result<i64, String> {
+    let text = text.trim().replacen(' ', "T", 1);
+    let timed = ["%FT%T%.f", "%FT%R"].iter().find_map(|form| {
+        let zoned = DateTime::parse_from_str(&text, &format!("{form}%#z")).map(|at| at.naive_utc());
+        zoned.or_else(|_| NaiveDateTime::parse_from_str(&text, form)).ok()
+    });
+    let at = timed.or_else(|| Some(text.parse::<NaiveDate>().ok()?.and_time(NaiveTime::MIN)));
+    let millis = at
+        .map(|at| at.and_utc().timestamp_millis())
+        .filter(|millis| 0 <= *millis);
+    millis.ok_or_else(|| {
+        "a time since 1970 such as 2026-03-01, 2026-03-01T14:30 (UTC) or 2026-03-01T14:30:00+01:00".to_owned()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    #[test]
+    fn a_span_is_seconds_unless_it_has_a_unit() {
+        for (text, millis) in [
+            ("3", 3000),
+            (" 0.5\r", 500),
+            ("250ms", 250),
+            ("2 m", 120_000),
+            ("1e3", 1_000_000),
+            ("-0", 0),
+        ] {
+            assert_eq!(seconds(text), Ok(Duration::from_millis(millis)), "{text}");
+        }
+        for text in ["-1", "inf", "1e300", "18446744073709551615"] {
+            assert_eq!(seconds(text), Ok(ENDLESS), "{text}");
+        }
+        for text in ["", "nan", "-2", "-inf", "1,5", "soon"] {
+            assert!(seconds(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_moment_is_in_utc_unless_it_has_a_zone() {
+        for text in [
+            "1970-01-02",
+            "1970-01-02 00:00",
+            "1970-01-02T00:00:00.000",
+            "1970-01-02T00:00:00Z",
+            "1970-01-02T01:00+01:00",
+        ] {
+            assert_eq!(moment(text), Ok(86_400_000), "{text}");
+        }
+        for text in ["01/02/2024", "24-01-02", "1969-12-31", "2026-02-30", ""] {
+            assert!(moment(text).is_err(), "{text}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn every_number_is_a_span_or_is_refused(count in proptest::num::f64::ANY, unit in "(ms|s|m|h|d)") {
+            prop_assert_eq!(seconds(&format!("{count}{unit}")).is_ok_and(|span| span <= ENDLESS), 0.0 <= count);
+        }
+
+        #[test]
+        fn a_list_is_its_entries(entries in proptest::collection::vec((any::<i32>(), "[, \r\n]{1,3}"), 0..5), before in "[, ]?") {
+            let text = entries.iter().fold(before, |text, (entry, after)| format!("{text}{entry}{after}"));
+            let meant: Vec<i32> = entries.iter().map(|entry| entry.0).collect();
+            prop_assert_eq!(text.parse::<List<i32>>().ok().map(|list| list.0), Some(meant).filter(|meant| !meant.is_empty()));
+        }
+    }
+}
