@@ -22,4 +22,5 @@ mod readiness;
 mod rules;
 mod up;
 mod upkeep;
+mod using;
 mod volumes;

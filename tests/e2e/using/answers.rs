@@ -1,0 +1,10 @@
+//! What other people's tools are told, beside what Apache Kafka tells them.
+
+use tests::conformance;
+
+#[test]
+fn offsets_sessions_pages_and_texts_are_as_with_apache_kafka() {
+    let cluster = conformance::cluster().unwrap().start().unwrap();
+    let counts = conformance::check(&cluster.bootstrap(), &["groupadmin/offset-delete", "details/"]).unwrap();
+    assert_eq!(counts.same, 8, "{:#?}", counts.lines);
+}

@@ -1,0 +1,121 @@
+//! Configurations, variables and arguments as people have them.
+
+use std::process::Command;
+
+use tests::binaries::binary;
+use tests::clients::{self, millrace_command};
+use tests::cluster::{Cluster, Role, broker};
+
+use super::session::{Running, fed, holding, run};
+
+/// As Notepad and PowerShell save it.
+fn in_unicode(text: &str) -> [Vec<u8>; 2] {
+    let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    [
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        text.into(),
+    ]
+}
+
+fn in_latin_1(text: &str) -> Vec<u8> {
+    text.chars().map(|letter| letter.try_into().unwrap()).collect()
+}
+
+#[test]
+fn a_broker_and_the_command_read_their_files_in_every_encoding() {
+    let mut cluster = Cluster::builder().start().unwrap();
+    let file = cluster.configuration(broker(1)).unwrap();
+    let text = format!(
+        "broker.rack=Zürich\n# Größe\n{}",
+        std::fs::read_to_string(&file).unwrap()
+    );
+    let client = cluster.folder().join("client.properties");
+    let told = format!("bootstrap.servers={}\n# Größe\n", cluster.bootstrap());
+    let all = |text: &str| in_unicode(text).into_iter().chain([in_latin_1(text)]);
+    for (saved, told) in all(&text).zip(all(&told)) {
+        cluster.term(broker(1)).unwrap();
+        std::fs::write(&file, saved).unwrap();
+        std::fs::write(&client, told).unwrap();
+        cluster.start_all().unwrap();
+        let shown = Running::begin("", &format!("status --command-config {}", client.display()))
+            .end()
+            .done();
+        assert!(shown.contains("  Zürich\n"), "{shown}");
+    }
+}
+
+#[test]
+fn empty_variables_are_no_values_and_lists_may_be_untidy() {
+    let cluster = (Cluster::builder().environment(Role::Broker, "MILLRACE_CONF_LOG_DIRS", ""))
+        .environment(Role::Controller, "MILLRACE_CONF_NODE_ID", " ")
+        .start()
+        .unwrap();
+    let mut status = millrace_command(
+        &format!(" PLAINTEXT://{0}, ,{0},\r\n", cluster.bootstrap()),
+        "status",
+    )
+    .unwrap();
+    status.envs(
+        [
+            "MILLRACE_CONTROLLERS",
+            "MILLRACE_COMMAND_CONFIG",
+            "MILLRACE_CLIENT_SECURITY_PROTOCOL",
+        ]
+        .map(|name| (name, "")),
+    );
+    clients::run(status, b"").unwrap();
+    run(&cluster, "status --bootstrap ,").says(2, "the list is empty");
+}
+
+#[test]
+fn one_directory_named_twice_is_called_that_without_any_controller() {
+    let cluster = Cluster::builder().prepare().unwrap();
+    let (data, link) = (cluster.data(broker(1)).unwrap(), cluster.folder().join("link"));
+    std::os::unix::fs::symlink(&data, &link).unwrap();
+    for second in [data.join("."), link] {
+        let mut node = Command::new("timeout");
+        node.arg("60")
+            .arg(binary("millrace-broker").unwrap())
+            .arg("--config")
+            .arg(cluster.configuration(broker(1)).unwrap());
+        let ended = node
+            .arg(format!("--set=log.dirs={},{}", data.display(), second.display()))
+            .output()
+            .unwrap();
+        assert_eq!(ended.status.code(), Some(2));
+        assert!(
+            String::from_utf8_lossy(&ended.stderr).contains("are the same directory"),
+            "{ended:?}"
+        );
+    }
+}
+
+#[test]
+fn the_records_of_a_text_are_its_lines_as_an_editor_shows_them() {
+    const TEXT: &str = "Äpfel;4\npears;5\n";
+    let cluster = holding(&[0]);
+    let last = |count: u32| {
+        run(
+            &cluster,
+            &format!("consume t --offset -{count} --exit-at-end --timeout -1"),
+        )
+        .done()
+    };
+    for saved in in_unicode(TEXT) {
+        fed(&cluster, "produce t", saved).done();
+    }
+    fed(
+        &cluster,
+        "produce t --encoding latin-1 --acks -1",
+        in_latin_1(TEXT),
+    )
+    .done();
+    fed(&cluster, "produce t --skip-empty", format!("\n{TEXT} \n")).done();
+    assert_eq!(last(99), TEXT.repeat(4));
+    fed(&cluster, "produce t --key-separator ;", format!("\n{TEXT}\r\n")).done();
+    fed(&cluster, "produce t --raw", "a\r\n").done();
+    fed(&cluster, "produce t", "b\n\n").says(0, "line 2 is blank");
+    assert_eq!(last(5), "4\n5\na\r\nb\n\n");
+    fed(&cluster, "produce t", in_latin_1(TEXT)).says(0, "line 1 is not UTF-8");
+    fed(&cluster, "produce t", b"\xff\xfe\0\0a\0\0\0").says(1, "UTF-32");
+}

@@ -1,0 +1,59 @@
+//! `produce` with records that are too large, and with leaders that hang.
+
+use tests::ask;
+use tests::cluster::broker;
+use tests::raw::requests::NewTopic;
+
+use super::session::{Running, brokers, fed, numbers, run};
+
+#[test]
+fn only_a_record_that_is_too_large_by_itself_is_refused_with_size_limit_and_key() {
+    let cluster = brokers(1).start().unwrap();
+    ask::create(
+        &cluster.bootstrap(),
+        NewTopic::new("t", 1, 1).with("max.message.bytes", "1000"),
+    )
+    .unwrap();
+    let small = numbers(0..5000);
+    fed(&cluster, "produce t --compression lz4", &small).done();
+    let refused = fed(
+        &cluster,
+        "produce t",
+        format!("{small}{}\nbehind\n", "x".repeat(2000)),
+    );
+    refused.says(
+        1,
+        "MESSAGE_TOO_LARGE: line 5001 has 2000 bytes, 2070 as it is sent, and max.message.bytes is 1000;",
+    );
+    assert_eq!(
+        run(&cluster, "consume t --from-beginning --exit-at-end").done(),
+        small.repeat(2)
+    );
+}
+
+/// A connection gives up after 40 s, which is later than both.
+#[test]
+fn a_writer_and_a_reader_leave_a_leader_that_hangs_for_its_successor() {
+    let mut cluster = brokers(2)
+        .set("broker.session.timeout.ms", 4000)
+        .set("broker.heartbeat.interval.ms", 500)
+        .start()
+        .unwrap();
+    ask::create(
+        &cluster.bootstrap(),
+        NewTopic::new("t", -1, -1).on(&[(0, &[1, 2])]),
+    )
+    .unwrap();
+    let hanging = cluster.address(broker(1)).unwrap();
+    let mut writer = Running::begin(&hanging, "produce t --timeout 38");
+    let mut reader = Running::begin(
+        &hanging,
+        "consume t --from-beginning --max-messages 2 --timeout 38",
+    );
+    writer.feed("first\n");
+    assert_eq!(reader.lines(1), "first\n");
+    cluster.stop(broker(1)).unwrap();
+    writer.feed("second\n");
+    writer.end().done();
+    assert_eq!(reader.end().done(), "second\n");
+}
