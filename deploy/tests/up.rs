@@ -351,6 +351,7 @@ async fn a_taken_port_begins_nothing() {
             place.port + 1
         ),
     );
+    position(&lines, &format!("(process {})", std::process::id()));
     assert!(!place.cluster().exists(), "nothing was made");
 }
 

@@ -240,7 +240,7 @@ fn check_ports(plan: &Plan) -> Result<(), Failure> {
     for (name, address) in plan.nodes.iter().flat_map(wanted) {
         if let Err(error) = TcpListener::bind((address.host.as_str(), address.port)) {
             let why = match error.kind() {
-                ErrorKind::AddrInUse => "another process listens there".to_owned(),
+                ErrorKind::AddrInUse => format!("another process listens there{}", holders(address.port)),
                 _ => error.to_string(),
             };
             taken.push(format!(
@@ -253,6 +253,17 @@ fn check_ports(plan: &Plan) -> Result<(), Failure> {
     } else {
         Err(Failure::Usage(taken))
     }
+}
+
+/// Who listens at a port, where that can be seen. It may be a node that has just begun, and holds no lock yet.
+fn holders(port: u16) -> String {
+    let sockets = host::listening(&[port]);
+    let holders = host::Process::all()
+        .into_iter()
+        .filter(|process| process.holds(&sockets));
+    holders
+        .map(|process| format!(" (process {})", process.id()))
+        .collect()
 }
 
 /// What a directory says of its cluster.
