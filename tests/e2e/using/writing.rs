@@ -34,11 +34,7 @@ fn only_a_record_that_is_too_large_by_itself_is_refused_with_size_limit_and_key(
 /// A connection gives up after 40 s, which is later than both.
 #[test]
 fn a_writer_and_a_reader_leave_a_leader_that_hangs_for_its_successor() {
-    let mut cluster = brokers(2)
-        .set("broker.session.timeout.ms", 4000)
-        .set("broker.heartbeat.interval.ms", 500)
-        .start()
-        .unwrap();
+    let mut cluster = brokers(2).start().unwrap();
     ask::create(
         &cluster.bootstrap(),
         NewTopic::new("t", -1, -1).on(&[(0, &[1, 2])]),
