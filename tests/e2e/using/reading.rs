@@ -1,8 +1,10 @@
 //! `consume` while brokers go, hang, or no longer have what is asked for.
 
-use tests::ask;
+use std::time::Duration;
+
 use tests::cluster::broker;
 use tests::raw::requests::NewTopic;
+use tests::{ask, wait};
 
 use super::session::{Running, brokers, fed, holding, numbers, run};
 
@@ -68,6 +70,52 @@ fn a_leader_that_hangs_holds_up_no_other_and_no_timeout() {
     }
     late.end().done();
     member.end().says(1, "no record for 10 s; 21 records read");
+}
+
+/// `consume | less`: the time in which one answer was printed counted as the silence of the other leader.
+#[test]
+fn a_slow_output_is_not_blamed_on_a_leader() {
+    let cluster = brokers(2).start().unwrap();
+    ask::create(
+        &cluster.bootstrap(),
+        NewTopic::new("t", -1, -1).on(&[(0, &[1]), (1, &[2])]),
+    )
+    .unwrap();
+    // Each fills an answer.
+    let large = ("x".repeat(600_000) + "\n").repeat(4);
+    for partition in [0, 1] {
+        fed(&cluster, &format!("produce t --partition {partition}"), &large).done();
+    }
+    let mut reader = Running::begin(&cluster.bootstrap(), "consume t --from-beginning --exit-at-end");
+    for _ in 0..5 {
+        reader.lines(1);
+        wait::pass(Duration::from_secs(2));
+    }
+    let told = reader.end().err;
+    assert!(
+        !told.contains("is silent") && told.contains("8 records read"),
+        "{told}"
+    );
+}
+
+#[test]
+fn a_topic_that_is_made_anew_is_read_from_its_beginning() {
+    let cluster = holding(&[30_000]);
+    // More than a pipe holds: the reader asks nothing while there is no topic.
+    let mut reader = Running::begin(
+        &cluster.bootstrap(),
+        "consume t --from-beginning --max-messages 30001 --timeout 60",
+    );
+    reader.lines(1);
+    run(&cluster, "topic delete t").done();
+    ask::create(&cluster.bootstrap(), NewTopic::new("t", 1, 1)).unwrap();
+    fed(&cluster, "produce t", "new\n").done();
+    assert!(
+        reader
+            .end()
+            .says(0, "t was deleted and made anew")
+            .ends_with("29999\nnew\n")
+    );
 }
 
 #[test]

@@ -45,7 +45,7 @@ pub fn numbers(range: Range<u32>) -> String {
 pub struct Ended {
     code: Option<i32>,
     out: String,
-    err: String,
+    pub err: String,
 }
 
 impl Ended {

@@ -41,7 +41,8 @@ const ANSWER_BYTES: i32 = 50 << 20;
 /// What a leader is asked in one turn.
 #[derive(Default)]
 struct Asked {
-    since: Monotonic,
+    /// How long it was waited for; not while records were printed, which may take any time.
+    waited: Duration,
     /// What these partitions hold.
     spans: Vec<i32>,
     /// For the records of these, from these offsets.
@@ -138,7 +139,11 @@ impl Reader {
         if self.unread.is_empty() {
             self.mind_trouble().await?;
             self.ask_idle_leaders();
-            match timeout(PAUSE, self.turns.next()).await {
+            let began = self.clock.now();
+            let turn = timeout(PAUSE, self.turns.next()).await;
+            let waited = self.clock.now().since(began);
+            self.asked.values_mut().for_each(|asked| asked.waited += waited);
+            match turn {
                 Ok(Some((leader, answered))) => self.take_in(leader, answered)?,
                 Ok(None) => sleep(PAUSE).await,
                 Err(_) => {}
@@ -149,11 +154,10 @@ impl Reader {
 
     /// Says what is waited for, and meanwhile looks now and then who leads.
     async fn mind_trouble(&mut self) -> Result<(), Failure> {
-        let now = self.clock.now();
         let trouble = |(partition, track): (&i32, &Track)| {
             let silent = || {
                 let leader = self.topic.leader(*partition)?;
-                let is_silent = SILENT_AFTER < now.since(self.asked.get(&leader)?.since);
+                let is_silent = SILENT_AFTER < self.asked.get(&leader)?.waited;
                 is_silent.then(|| {
                     format!(
                         "broker {leader}, which leads {}-{partition}, is silent",
@@ -170,7 +174,7 @@ impl Reader {
             return Ok(());
         };
         self.again.still(&why);
-        if now.since(self.looked_up) < PAUSE {
+        if self.clock.now().since(self.looked_up) < PAUSE {
             return Ok(());
         }
         match self.cluster.topic(&self.topic.name).await {
@@ -237,8 +241,7 @@ impl Reader {
                 Ok((client, spans, fetched))
             };
             self.turns.push(Box::pin(async move { (leader, turn.await) }));
-            let since = self.clock.now();
-            self.asked.insert(leader, Asked { since, ..asked });
+            self.asked.insert(leader, asked);
         }
     }
 
