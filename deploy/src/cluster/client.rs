@@ -184,6 +184,13 @@ impl Client {
         }
     }
 
+    /// Waits until an answer begins that nobody waited for any more, so that the next question cannot overtake that one.
+    pub async fn let_answer(&mut self) {
+        if self.in_doubt {
+            let _ = timeout(self.patience, self.stream.read_u8()).await;
+        }
+    }
+
     /// Who is at the other end.
     pub const fn address(&self) -> &Address {
         &self.address

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use metadata::config::{Scope, catalogue};
+use millrace::commands::consume::protocol;
 use net::Stream;
 use tls::Tls;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -185,6 +186,38 @@ fn answer(
         ApiKey::DeleteAcls => {
             note(String::new());
             about_access(header, reader)
+        }
+        _ if apis.contains(&ApiKey::OffsetCommit) => of_a_member(header, reader, note),
+        _ => about_records(header, reader),
+    }
+}
+
+/// A group that gives partition 0 to whoever comes, and answers no commit.
+fn of_a_member(header: &RequestHeader, reader: &mut Reader, note: impl Fn(String)) -> Bytes {
+    use wire::messages::{HeartbeatResponse, JoinGroupResponse, OffsetFetchResponse, SyncGroupResponse};
+
+    let member_id = "m".to_owned();
+    let assignment = protocol::assignment(&[("orders".to_owned(), vec![0])].into()).into();
+    match header.api_key {
+        ApiKey::JoinGroup => reply(
+            header,
+            &JoinGroupResponse {
+                member_id,
+                ..Default::default()
+            },
+        ),
+        ApiKey::SyncGroup => reply(
+            header,
+            &SyncGroupResponse {
+                assignment,
+                ..Default::default()
+            },
+        ),
+        ApiKey::OffsetFetch => reply(header, &OffsetFetchResponse::default()),
+        ApiKey::Heartbeat => reply(header, &HeartbeatResponse::default()),
+        ApiKey::OffsetCommit => {
+            note(String::new());
+            Bytes::new()
         }
         _ => about_records(header, reader),
     }

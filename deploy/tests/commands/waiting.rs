@@ -248,6 +248,38 @@ async fn a_name_that_cannot_be_sent_is_not_taken_for_a_broker_that_is_away() {
     assert!(told.starts_with("millrace: this cannot be sent: "), "{told:.200}");
 }
 
+/// The last commit went by another connection, and an older one that was still on its way took the group back.
+#[tokio::test]
+async fn no_commit_overtakes_one_that_is_not_answered() {
+    use ApiKey::*;
+    let broker = Broker::serving(&[
+        ApiVersions,
+        Metadata,
+        FindCoordinator,
+        JoinGroup,
+        SyncGroup,
+        Heartbeat,
+        OffsetFetch,
+        OffsetCommit,
+        Fetch,
+    ])
+    .await;
+    let ended = broker
+        .command(&[
+            "consume",
+            "orders",
+            "--group",
+            "g",
+            "--offset",
+            "0",
+            "--timeout",
+            "6",
+        ])
+        .await;
+    assert!(err(&ended).contains("may not be committed"), "{ended:?}");
+    assert_eq!(broker.asked(), ["OffsetCommit "]);
+}
+
 /// Standard input of one line.
 fn one_line() -> Stdio {
     let (reader, mut writer) = std::io::pipe().unwrap();

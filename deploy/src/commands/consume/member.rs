@@ -375,6 +375,10 @@ impl Member {
             topics: vec![committed::to_commit(&self.topic, positions)],
             ..Default::default()
         };
+        // An older commit that came later would take the group back.
+        if let Some(coordinator) = &mut self.coordinator {
+            coordinator.let_answer().await;
+        }
         while !self.offer(&question).await? {}
         self.waits.remove(COMMITTING);
         Ok(())
