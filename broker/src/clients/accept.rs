@@ -127,6 +127,7 @@ impl Hall {
             host,
             session: Arc::new(visitor.session),
             remembered: Arc::default(),
+            put_off: Arc::default(),
         };
         let wire = Wire {
             socket: visitor.socket,

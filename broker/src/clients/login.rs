@@ -377,5 +377,6 @@ pub fn nobody(listener: &Arc<str>, host: IpAddr) -> Client {
         host,
         session: Arc::new(Session::of(Peer::anonymous())),
         remembered: Arc::default(),
+        put_off: Arc::default(),
     }
 }

@@ -11,6 +11,7 @@ use millrace_proto::v1;
 use tls::Peer;
 use wire::{ApiVersion, ErrorCode, Request, RequestHeader};
 
+use super::put_off::PutOff;
 use super::remembered::{Remembered, Under};
 use super::session::Session;
 use crate::node::{Node, Published};
@@ -27,6 +28,8 @@ pub struct Client {
     pub session: Arc<Session>,
     /// What it was allowed last.
     pub remembered: Arc<Remembered>,
+    /// Its batches that were refused for the moment.
+    pub put_off: Arc<PutOff>,
 }
 
 /// Around one request.
@@ -48,6 +51,8 @@ pub struct Call {
     pub peer: Arc<Peer>,
     /// What the client was allowed last.
     pub remembered: Arc<Remembered>,
+    /// Its batches that were refused for the moment.
+    pub put_off: Arc<PutOff>,
     /// The version asked in.
     pub version: ApiVersion,
     /// What it is charged.
@@ -67,6 +72,7 @@ impl Call {
             client_host: client.host,
             peer: client.session.peer(),
             remembered: Arc::clone(&client.remembered),
+            put_off: Arc::clone(&client.put_off),
             version: header.api_version,
             meter,
         }

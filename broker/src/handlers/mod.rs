@@ -26,6 +26,7 @@ mod groups;
 pub mod login;
 mod operations;
 mod partitions;
+mod put_off;
 mod records;
 mod remembered;
 mod rights;

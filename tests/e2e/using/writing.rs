@@ -1,7 +1,9 @@
-//! `produce` with records that are too large, and with leaders that hang.
+//! Records that are too large, and leaders that hang or change.
 
 use tests::ask;
 use tests::cluster::broker;
+use tests::raw::Connection;
+use tests::raw::batch::Batch;
 use tests::raw::requests::NewTopic;
 
 use super::session::{Running, brokers, fed, numbers, run};
@@ -52,4 +54,33 @@ fn a_writer_and_a_reader_leave_a_leader_that_hangs_for_its_successor() {
     writer.feed("second\n");
     writer.end().done();
     assert_eq!(reader.end().done(), "second\n");
+}
+
+/// They were told of a gap; librdkafka took a new epoch, and wrote records twice.
+#[test]
+fn batches_behind_one_that_came_too_early_to_a_new_leader_are_refused_as_it_was() {
+    const NOT_LEADER: i16 = 6;
+    const OUT_OF_ORDER: i16 = 45;
+    let mut cluster = brokers(2).start().unwrap();
+    let next = cluster.address(broker(2)).unwrap();
+    ask::create(
+        &cluster.bootstrap(),
+        NewTopic::new("t", -1, -1).on(&[(0, &[1, 2])]),
+    )
+    .unwrap();
+    let (id, epoch) = ask::producer_id(&next).unwrap();
+    let send = |to: &mut Connection, sequence| {
+        let batch = Batch::of(&[b"a", b"b"])
+            .from_producer(id, epoch, sequence)
+            .bytes();
+        to.produce("t", 0, -1, &batch).unwrap().error
+    };
+    assert_eq!(send(&mut ask::leader(&next, "t", 0).unwrap(), 0), 0);
+    let mut early = Connection::open(&next).unwrap();
+    assert_eq!(send(&mut early, 2), NOT_LEADER);
+    cluster.term(broker(1)).unwrap();
+    ask::leader(&next, "t", 0).unwrap();
+
+    let codes = [4, 6, 6, 2, 4, 6].map(|sequence| send(&mut early, sequence));
+    assert_eq!(codes, [NOT_LEADER, NOT_LEADER, OUT_OF_ORDER, 0, 0, 0]);
 }

@@ -48,10 +48,13 @@ enum Part {
     AtWork(usize),
 }
 
+/// The partitions of a topic, each with its number and the header of its batch.
+type Parts = Vec<(i32, Part, Option<BatchHeader>)>;
+
 /// What becomes of a request.
 struct Sorted {
     /// By topic, then partition, in the order in which they were first named; each partition once (F-42).
-    topics: Vec<(TopicProduceData, Vec<(i32, Part)>)>,
+    topics: Vec<(TopicProduceData, Parts)>,
     ticket: Arc<Ticket>,
 }
 
@@ -183,7 +186,7 @@ type Work = Vec<(PartitionId, Batch)>;
 
 fn sort(call: &Call, request: &ProduceRequest, acks: Option<Acks>) -> (Sorted, Work) {
     let mut work: Work = Vec::new();
-    let mut topics: Vec<(TopicProduceData, Vec<(i32, Part)>)> = Vec::new();
+    let mut topics: Vec<(TopicProduceData, Parts)> = Vec::new();
     // A request may name thousands: looking each up among those before it would take minutes.
     let mut known: HashMap<(&str, wire::Uuid), usize> = HashMap::new();
     let mut named: HashMap<(usize, i32), usize> = HashMap::new();
@@ -220,11 +223,15 @@ fn sort(call: &Call, request: &ProduceRequest, acks: Option<Acks>) -> (Sorted, W
                 },
                 Err((error, hint)) => Part::Refused(error, hint),
             };
+            let header = partition
+                .records
+                .bytes()
+                .and_then(|bytes| BatchHeader::parse(bytes).ok());
             match before {
-                Some(before) => parts[before].1 = part,
+                Some(before) => parts[before] = (partition.index, part, header),
                 None => {
                     named.insert((at, partition.index), parts.len());
-                    parts.push((partition.index, part));
+                    parts.push((partition.index, part, header));
                 }
             }
         }
@@ -314,9 +321,15 @@ async fn finish(
             topic_id: topic.topic_id,
             partition_responses: parts
                 .into_iter()
-                .map(|(index, part)| match part {
-                    Part::Refused(error, hint) => failed(index, error, None, &mut hints, hint),
-                    Part::AtWork(place) => outcome(index, states[place].take(), &mut hints),
+                .map(|(index, part, batch)| {
+                    let mut answer = match part {
+                        Part::Refused(error, hint) => failed(index, error, None, &mut hints, hint),
+                        Part::AtWork(place) => outcome(index, states[place].take(), &mut hints),
+                    };
+                    if let Some(batch) = &batch {
+                        answer.error_code = call.put_off.told(index, batch, answer.error_code);
+                    }
+                    answer
                 })
                 .collect(),
         })
