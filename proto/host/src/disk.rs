@@ -88,6 +88,9 @@ pub trait File: Debug + Send + Sync {
         Ok(())
     }
 
+    /// Has the operating system begin to write these bytes to the disk, and waits for nothing. Promises nothing either.
+    fn begin_writeback(&self, _at: u64, _size_bytes: u64) {}
+
     /// Makes the contents and the length durable.
     fn sync_data(&self) -> io::Result<()>;
 
@@ -96,6 +99,9 @@ pub trait File: Debug + Send + Sync {
 
     /// When the contents were last changed.
     fn modified(&self) -> io::Result<WallMs>;
+
+    /// Sets that time.
+    fn set_modified(&self, time: WallMs) -> io::Result<()>;
 
     /// The descriptor, for `sendfile`; `None` where there is none.
     fn as_fd(&self) -> Option<BorrowedFd<'_>>;

@@ -8,7 +8,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::FallocateFlags;
 
@@ -81,6 +81,11 @@ impl File for OsFile {
         )?)
     }
 
+    /// Linux starts to write what it is told to forget, and forgets none of it for that very reason.
+    fn begin_writeback(&self, at: u64, size_bytes: u64) {
+        drop(self.forget_cached(at, size_bytes));
+    }
+
     fn sync_data(&self) -> io::Result<()> {
         self.0.sync_data()
     }
@@ -97,6 +102,11 @@ impl File for OsFile {
             .duration_since(UNIX_EPOCH)
             .unwrap_or_default();
         Ok(WallMs(i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX)))
+    }
+
+    fn set_modified(&self, time: WallMs) -> io::Result<()> {
+        let since_epoch = Duration::from_millis(u64::try_from(time.0).unwrap_or(0));
+        self.0.set_modified(UNIX_EPOCH + since_epoch)
     }
 
     fn as_fd(&self) -> Option<BorrowedFd<'_>> {

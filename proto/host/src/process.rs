@@ -49,6 +49,13 @@ fn disk_bytes(io: &str) -> Option<(u64, u64)> {
     number("read_bytes:").zip(number("write_bytes:"))
 }
 
+/// From now on the calling thread gets about a tenth of a processor that others want too. Where that is refused, it stays as it is.
+pub fn give_way() {
+    const NICER_BY: i32 = 10;
+    // On Linux every thread has a niceness of its own.
+    let _ = rustix::process::nice(NICER_BY);
+}
+
 /// Whether this process ignores a signal, as whoever began it chose: `nohup` does so with SIGHUP. Not where the system does
 /// not tell.
 #[must_use]

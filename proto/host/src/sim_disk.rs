@@ -29,6 +29,21 @@ pub enum SyncFault {
     Lies,
 }
 
+/// What changes a disk, see [`SimDisk::stop_after`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Change {
+    /// A file is made.
+    Create,
+    /// Bytes are written, or cut off.
+    Write,
+    /// A file or a directory is synced.
+    Sync,
+    /// A name is changed.
+    Rename,
+    /// A file is removed.
+    Remove,
+}
+
 /// A file system in memory. Clones share the same disk.
 #[derive(Clone, Debug, Default)]
 pub struct SimDisk {
@@ -57,6 +72,10 @@ struct State {
     names_full: bool,
     /// Whatever is asked fails.
     broken: bool,
+    /// It breaks after so many more changes.
+    changes_left: Option<u32>,
+    /// The change at which it did.
+    stopped_at: Option<Change>,
     /// What the next sync of a file does whose name ends so.
     sync_fault: Option<(&'static str, SyncFault)>,
     /// The next write to a file whose name ends so is damaged: this bit of its last byte.
@@ -114,6 +133,20 @@ impl SimDisk {
     /// Whether the device is gone: whatever is asked fails, and nothing changes.
     pub fn set_broken(&self, broken: bool) {
         self.state().broken = broken;
+    }
+
+    /// So many more changes are made; from the next one on the disk is broken. It is then as a process leaves it that ends at
+    /// that very point.
+    pub fn stop_after(&self, changes: u32) {
+        self.state().changes_left = Some(changes);
+    }
+
+    /// Ends what [`SimDisk::stop_after`] began. Tells the change that was not made, if it came to that.
+    pub fn go_on(&self) -> Option<Change> {
+        let mut state = self.state();
+        state.changes_left = None;
+        state.broken &= state.stopped_at.is_none();
+        state.stopped_at.take()
     }
 
     /// Bytes in all files together, with those that have no name any more and are still open.
@@ -190,6 +223,15 @@ impl SimDisk {
 }
 
 impl State {
+    fn count(&mut self, change: Change) -> io::Result<()> {
+        if self.changes_left == Some(0) {
+            (self.broken, self.stopped_at) = (true, Some(change));
+            return Err(io_error());
+        }
+        self.changes_left = self.changes_left.map(|left| left - 1);
+        Ok(())
+    }
+
     fn change(&mut self, change: NameChange) {
         change.apply(&mut self.names);
         self.unsynced_names.push(change);
@@ -319,6 +361,7 @@ impl SimFile {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
         self.with(|state| {
+            state.count(Change::Write)?;
             let len = self.contents(state).live().len() as u64;
             let room = state.room(len, at, at + bytes.len() as u64) as usize;
             let wall = state.wall;
@@ -375,6 +418,7 @@ impl File for SimFile {
         }
         let to = usize::try_from(len).map_err(io::Error::other)?;
         self.with(|state| {
+            state.count(Change::Write)?;
             let from = self.contents(state).live().len() as u64;
             if from < len && state.room(from, from, len) < len - from {
                 return Err(io::ErrorKind::StorageFull.into());
@@ -393,6 +437,7 @@ impl File for SimFile {
 
     fn sync_data(&self) -> io::Result<()> {
         self.with(|state| {
+            state.count(Change::Sync)?;
             state.counts.syncs += 1;
             let fault = state.take_sync_fault(self.inode);
             let mut known = self.known_errors.lock().expect("nobody panics with it");
@@ -420,6 +465,13 @@ impl File for SimFile {
         self.with(|state| Ok(self.contents(state).modified))
     }
 
+    fn set_modified(&self, time: WallMs) -> io::Result<()> {
+        self.with(|state| {
+            self.contents(state).modified = time;
+            Ok(())
+        })
+    }
+
     fn as_fd(&self) -> Option<BorrowedFd<'_>> {
         None
     }
@@ -436,6 +488,7 @@ impl Disk for SimDisk {
             (None, OpenHow::CreateOrWrite | OpenHow::CreateNew) => {
                 state.parent_exists(path)?;
                 state.has_room_for_name()?;
+                state.count(Change::Create)?;
                 let inode = state.next_inode;
                 state.next_inode += 1;
                 let contents = Contents::new(state.wall);
@@ -468,6 +521,7 @@ impl Disk for SimDisk {
             (Name::File(_), Some(Name::Directory)) => return Err(io::ErrorKind::IsADirectory.into()),
             (Name::Directory, Some(_)) => return Err(io::ErrorKind::AlreadyExists.into()),
         }
+        state.count(Change::Rename)?;
         state.change(NameChange::Rename(from.to_owned(), to.to_owned()));
         Ok(())
     }
@@ -475,6 +529,7 @@ impl Disk for SimDisk {
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         let mut state = self.working()?;
         state.contents_of(path)?;
+        state.count(Change::Remove)?;
         state.change(NameChange::Remove(path.to_owned()));
         Ok(())
     }
@@ -547,6 +602,7 @@ impl Disk for SimDisk {
         if state.names.get(dir) != Some(&Name::Directory) {
             return Err(io::ErrorKind::NotFound.into());
         }
+        state.count(Change::Sync)?;
         // Journalling file systems commit names in order: syncing one directory makes every earlier change
         // durable up to the last one that concerns it.
         let concerns = |path: &Path| path.parent() == Some(dir) || path == dir;

@@ -41,6 +41,14 @@ pub enum BatchError {
         /// What is wrong.
         what: &'static str,
     },
+    /// A record would take more memory than its reader allows.
+    #[error("a record of {size} bytes, more than {limit}")]
+    RecordTooLarge {
+        /// Decompressed.
+        size: usize,
+        /// What is allowed.
+        limit: usize,
+    },
     /// Bytes behind the last record.
     #[error("{0} bytes behind the last record")]
     TrailingBytes(usize),

@@ -125,6 +125,18 @@ impl Attributes {
         }
     }
 
+    /// The same, where the base timestamp is the time after which tombstones may go.
+    #[must_use]
+    pub fn with_delete_horizon(self) -> Attributes {
+        Attributes(self.0 | Self::DELETE_HORIZON)
+    }
+
+    /// The same, where it is not.
+    #[must_use]
+    pub fn without_delete_horizon(self) -> Attributes {
+        Attributes(self.0 & !Self::DELETE_HORIZON)
+    }
+
     /// The same, as a part of a transaction.
     #[must_use]
     pub fn transactional(self) -> Attributes {
@@ -208,6 +220,16 @@ impl BatchHeader {
         bytes[53..57].copy_from_slice(&self.base_sequence.to_be_bytes());
         bytes[57..61].copy_from_slice(&self.record_count.to_be_bytes());
         bytes
+    }
+
+    /// Length and checksum become those of this header with `records` behind it, without putting them together.
+    ///
+    /// # Panics
+    /// When they have 2 GiB or more.
+    pub fn seal_over(&mut self, records: &[u8]) {
+        let length = i32::try_from(HEADER_SIZE - LENGTH_END + records.len());
+        self.length = length.expect("what may be stored is below 2 GiB");
+        self.crc = crc32c::crc32c_append(crc32c::crc32c(&self.to_bytes()[CHECKED_AT..]), records);
     }
 
     /// The size of the whole batch in bytes, header included.

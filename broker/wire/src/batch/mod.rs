@@ -8,6 +8,7 @@ mod error;
 mod header;
 mod record;
 mod stream;
+mod thinning;
 
 pub use builder::{BatchBuilder, ProducerState};
 pub use error::BatchError;
@@ -16,6 +17,7 @@ pub use header::{
 };
 pub use record::{Header, Headers, Record, RecordIter};
 pub use stream::{Outline, RecordStream};
+pub use thinning::{Thinned, Thinning};
 
 use bytes::Bytes;
 

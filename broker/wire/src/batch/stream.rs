@@ -28,6 +28,7 @@ pub struct RecordStream<'a> {
     index: usize,
     count: usize,
     done: bool,
+    record_size_max: usize,
 }
 
 impl<'a> RecordStream<'a> {
@@ -37,7 +38,15 @@ impl<'a> RecordStream<'a> {
             index: 0,
             count: usize::try_from(count).unwrap_or(0),
             done: false,
+            record_size_max: usize::MAX,
         }
+    }
+
+    /// No more than this is decompressed to give one record.
+    #[must_use]
+    pub fn with_records_up_to(mut self, size: usize) -> RecordStream<'a> {
+        self.record_size_max = size;
+        self
     }
 
     /// Shows all decompressed bytes to `watcher` too, in order, before their records are given.
@@ -72,10 +81,15 @@ impl<'a> RecordStream<'a> {
 
     /// The next record. Memory follows the largest one.
     pub fn next_record(&mut self) -> Option<Result<Record<'_>, BatchError>> {
+        self.next_stored().map(|next| next.map(|(record, _)| record))
+    }
+
+    /// The same with all its bytes.
+    pub fn next_stored(&mut self) -> Option<Result<(Record<'_>, &[u8]), BatchError>> {
         if !self.goes_on() {
             return self.end();
         }
-        let gathered = self.pieces.gather();
+        let gathered = self.pieces.gather(self.record_size_max);
         let index = self.index;
         self.index += 1;
         self.done = true;
@@ -86,7 +100,7 @@ impl<'a> RecordStream<'a> {
         let bytes = self.pieces.take(size);
         let record = record(&mut Cursor { bytes }).map_err(|what| BatchError::Record { index, what });
         self.done = record.is_err();
-        Some(record)
+        Some(record.map(|record| (record, bytes)))
     }
 
     fn goes_on(&self) -> bool {
@@ -129,6 +143,7 @@ impl Outline {
 enum Flaw {
     Codec(CodecError),
     Record(&'static str),
+    TooLarge { size: usize, limit: usize },
 }
 
 impl Flaw {
@@ -136,6 +151,7 @@ impl Flaw {
         match self {
             Flaw::Codec(error) => error.into(),
             Flaw::Record(what) => BatchError::Record { index, what },
+            Flaw::TooLarge { size, limit } => BatchError::RecordTooLarge { size, limit },
         }
     }
 }
@@ -209,7 +225,7 @@ impl<'a> Pieces<'a> {
     }
 
     /// Makes sure that all of the next record is here; its size, the field that says so included.
-    fn gather(&mut self) -> Result<usize, Flaw> {
+    fn gather(&mut self, limit: usize) -> Result<usize, Flaw> {
         loop {
             let here = self.here();
             let size = match varint::read_i32(here) {
@@ -222,6 +238,9 @@ impl<'a> Pieces<'a> {
             };
             if size <= here.len() {
                 return Ok(size);
+            }
+            if limit < size && self.unfolding.is_some() {
+                return Err(Flaw::TooLarge { size, limit });
             }
             let held = here.len();
             self.piece.drain(..self.at);
