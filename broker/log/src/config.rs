@@ -4,6 +4,9 @@
 
 use std::time::Duration;
 
+use host::WallMs;
+use wire::codec::Codec;
+
 /// Which time the records of a topic carry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimestampKind {
@@ -30,6 +33,29 @@ pub enum StoredCompression {
     Zstd(i32),
 }
 
+impl StoredCompression {
+    /// The codec that the topic wants; `None` if it takes what came.
+    pub(crate) fn codec(self) -> Option<Codec> {
+        match self {
+            StoredCompression::Producer => None,
+            StoredCompression::Uncompressed => Some(Codec::None),
+            StoredCompression::Gzip(_) => Some(Codec::Gzip),
+            StoredCompression::Snappy => Some(Codec::Snappy),
+            StoredCompression::Lz4(_) => Some(Codec::Lz4),
+            StoredCompression::Zstd(_) => Some(Codec::Zstd),
+        }
+    }
+
+    pub(crate) fn level(self) -> Option<i32> {
+        match self {
+            StoredCompression::Gzip(level)
+            | StoredCompression::Lz4(level)
+            | StoredCompression::Zstd(level) => Some(level),
+            StoredCompression::Producer | StoredCompression::Uncompressed | StoredCompression::Snappy => None,
+        }
+    }
+}
+
 /// What may remove records (`cleanup.policy`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CleanupPolicy {
@@ -52,6 +78,37 @@ impl CleanupPolicy {
     /// Whether age and size delete segments (L-32).
     pub fn deletes(self) -> bool {
         matches!(self, CleanupPolicy::Delete | CleanupPolicy::CompactAndDelete)
+    }
+}
+
+/// When a log whose policy compacts is cleaned, and of what. `Default` gives Kafka's defaults.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Compaction {
+    /// `min.cleanable.dirty.ratio`, in millionths.
+    pub dirty_ppm_min: u32,
+    /// `min.compaction.lag.ms`.
+    pub lag_min_ms: u64,
+    /// `max.compaction.lag.ms`; `None` is for ever.
+    pub lag_max_ms: Option<u64>,
+    /// `delete.retention.ms`.
+    pub tombstone_retention_ms: u64,
+}
+
+impl Compaction {
+    /// From when on a tombstone may go that is first cleaned at `time` (L-38).
+    pub(crate) fn horizon_from(&self, time: WallMs) -> WallMs {
+        WallMs(time.0.saturating_add_unsigned(self.tombstone_retention_ms))
+    }
+}
+
+impl Default for Compaction {
+    fn default() -> Compaction {
+        Compaction {
+            dirty_ppm_min: 500_000,
+            lag_min_ms: 0,
+            lag_max_ms: None,
+            tombstone_retention_ms: 86_400_000,
+        }
     }
 }
 
@@ -80,6 +137,8 @@ pub struct LogConfig {
     pub compression: StoredCompression,
     /// `cleanup.policy`.
     pub cleanup: CleanupPolicy,
+    /// Counts where that compacts.
+    pub compaction: Compaction,
     /// Records after which an append waits for a sync (`flush.messages`); `u64::MAX` is never.
     pub flush_messages: u64,
     /// How long something may stay unsynced (`flush.ms`); `None` leaves it to the operating system.
@@ -88,6 +147,8 @@ pub struct LogConfig {
     pub retention_ms: Option<u64>,
     /// `retention.bytes`; `None` is no limit.
     pub retention_bytes: Option<u64>,
+    /// How long the files of a segment stay after retention (`file.delete.delay.ms`).
+    pub file_delete_delay: Duration,
     /// When an idle producer is forgotten (`producer.id.expiration.ms`).
     pub producer_id_expiration_ms: u64,
     /// Largest size to which one batch may decompress (`max.decompressed.message.bytes`): a few bytes could fill memory.
@@ -108,10 +169,12 @@ impl Default for LogConfig {
             timestamp_after_max_ms: 3_600_000,
             compression: StoredCompression::Producer,
             cleanup: CleanupPolicy::Delete,
+            compaction: Compaction::default(),
             flush_messages: u64::MAX,
             flush_interval: None,
             retention_ms: Some(604_800_000),
             retention_bytes: None,
+            file_delete_delay: Duration::from_secs(60),
             producer_id_expiration_ms: 86_400_000,
             decompressed_bytes_max: 256 * 1024 * 1024,
         }

@@ -65,6 +65,16 @@ impl LogFault {
         matches!(self, LogFault::Io { .. })
     }
 
+    /// The file or directory that it is about.
+    pub fn path(&self) -> &Path {
+        match self {
+            LogFault::DiskFull { path }
+            | LogFault::Shortage { path, .. }
+            | LogFault::Io { path, .. }
+            | LogFault::Damaged { path, .. } => path,
+        }
+    }
+
     /// Whether something ran out, room included: whoever was refused may ask again.
     pub fn passes(&self) -> bool {
         matches!(self, LogFault::DiskFull { .. } | LogFault::Shortage { .. })
@@ -94,6 +104,39 @@ impl LogFault {
             }
         }
     }
+}
+
+/// Why a cleaning ended before it was done.
+#[derive(Debug, thiserror::Error)]
+pub enum CleaningStop {
+    /// Its log, or whoever cleans, does not want it any more.
+    #[error("it was called off")]
+    CalledOff,
+    /// It would have taken the last room of the disk.
+    #[error("the disk has no room for a cleaned segment beside the old one")]
+    NoRoom,
+    /// A compressed record would take more memory than a cleaning has.
+    #[error(
+        "a record before offset {before} decompresses to {size_bytes} bytes, more than the {limit_bytes} that \
+             log.cleaner.dedupe.buffer.size allows"
+    )]
+    RecordTooLarge {
+        /// The end of its batch.
+        before: Offset,
+        /// Decompressed.
+        size_bytes: u64,
+        /// What a cleaning may take.
+        limit_bytes: u64,
+    },
+    /// A client gave one offset to more records than a cleaning has room for.
+    #[error("more keys at offset {at} than log.cleaner.dedupe.buffer.size has room for")]
+    TooManyKeys {
+        /// That offset.
+        at: Offset,
+    },
+    /// The machine failed, or the log is damaged.
+    #[error(transparent)]
+    Fault(#[from] LogFault),
 }
 
 /// Why one record of a batch was refused (R-26).

@@ -4,6 +4,7 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use host::{Disk, Entropy, File, OpenHow};
@@ -18,6 +19,11 @@ const CHECKPOINT_BYTES_MAX: u64 = 64 * 1024 * 1024;
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
 /// Says where each leader epoch began.
 pub(crate) const EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
+
+/// What a file is called, behind its own name, while a cleaning writes it; once that is whole; and when it is to go (L-2).
+pub(crate) const CLEANED: &str = ".cleaned";
+pub(crate) const SWAP: &str = ".swap";
+pub(crate) const DELETED: &str = ".deleted";
 
 /// The machine that logs live on.
 #[derive(Clone)]
@@ -41,6 +47,13 @@ pub(crate) fn file_name(base: Offset, suffix: &str) -> String {
     format!("{:020}{suffix}", base.0)
 }
 
+/// A path with something behind its name.
+pub(crate) fn with_ending(path: &Path, ending: &str) -> PathBuf {
+    let mut path = path.as_os_str().to_owned();
+    path.push(ending);
+    path.into()
+}
+
 /// The offset in a file name of the given suffix.
 pub(crate) fn parse_file_name(name: &str, suffix: &str) -> Option<Offset> {
     let digits = name.strip_suffix(suffix)?;
@@ -56,6 +69,8 @@ pub(crate) struct LazyFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     open: Mutex<Option<Arc<dyn File>>>,
+    /// Its name is another file's. Set and asked under the lock.
+    is_retired: AtomicBool,
 }
 
 impl LazyFile {
@@ -64,7 +79,23 @@ impl LazyFile {
             disk,
             path,
             open: Mutex::new(None),
+            is_retired: AtomicBool::new(false),
         }
+    }
+
+    /// This file, open, as it is called once it was renamed to `path`.
+    pub(crate) fn renamed(&self, path: PathBuf) -> Result<LazyFile, LogFault> {
+        Ok(LazyFile {
+            open: Mutex::new(Some(self.get()?)),
+            ..LazyFile::new(self.disk.clone(), path)
+        })
+    }
+
+    /// Another file is about to get its name: who has it open goes on, nobody opens it any more.
+    pub(crate) fn retire(&self) {
+        let mut open = self.open.lock().expect("nobody panics while opening a file");
+        *open = None;
+        self.is_retired.store(true, Ordering::Relaxed);
     }
 
     /// The same file with a handle of its own.
@@ -86,17 +117,35 @@ impl LazyFile {
         self.get_as(OpenHow::CreateOrWrite)
     }
 
+    /// A handle that is not kept here, unless there is one: for whoever goes through all files of a log.
+    pub(crate) fn peek(&self) -> Result<Arc<dyn File>, LogFault> {
+        let open = self.open.lock().expect("nobody panics while opening a file");
+        open.clone().map_or_else(|| self.open_anew(OpenHow::Read), Ok)
+    }
+
+    /// Its first bytes.
+    pub(crate) fn front(&self, size_bytes: usize) -> Result<Vec<u8>, LogFault> {
+        let mut bytes = vec![0; size_bytes];
+        if 0 < size_bytes {
+            (self.peek()?.read_exact_at(&mut bytes, 0)).map_err(LogFault::io("read", &self.path))?;
+        }
+        Ok(bytes)
+    }
+
     fn get_as(&self, how: OpenHow) -> Result<Arc<dyn File>, LogFault> {
         let mut open = self.open.lock().expect("nobody panics while opening a file");
         if let Some(file) = &*open {
             return Ok(file.clone());
         }
-        let file = self
-            .disk
-            .open(&self.path, how)
-            .map_err(LogFault::io("open", &self.path))?;
-        *open = Some(file.clone());
-        Ok(file)
+        Ok(open.insert(self.open_anew(how)?).clone())
+    }
+
+    fn open_anew(&self, how: OpenHow) -> Result<Arc<dyn File>, LogFault> {
+        let file = match self.is_retired.load(Ordering::Relaxed) {
+            true => Err(std::io::ErrorKind::NotFound.into()),
+            false => self.disk.open(&self.path, how),
+        };
+        file.map_err(LogFault::io("open", &self.path))
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -120,9 +169,7 @@ impl LazyFile {
 
 /// Replaces a file as a whole for every process on this machine; durable only after a sync.
 pub(crate) fn write_whole(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<(), LogFault> {
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(".tmp");
-    let temporary = PathBuf::from(temporary);
+    let temporary = with_ending(path, ".tmp");
     let write = || {
         let file = disk.open(&temporary, OpenHow::CreateOrWrite)?;
         file.set_len(0)?;

@@ -3,13 +3,14 @@
 //! One owner mutates a [`Log`]; any number of readers use its [`ReadView`], which never waits for the owner.
 //! A [`LogDir`] is the directory that the partitions' directories lie in, with its lock, identity, checkpoints
 //! and clean-shutdown marker. Everything here is synchronous; what must not run on the owner's thread is handed
-//! out as a [`SyncJob`].
+//! out as a [`SyncJob`] or a [`Cleaning`].
 //!
 //! From the top down, and imports run down only:
 //!
 //! - `dir/`: the directory of many logs; `glance` and `dump` look at logs from outside;
 //! - `recovery/`: opening a log, whatever the last process left;
-//! - `log/`: appending, rolling, cutting, deleting and syncing; reading without the owner;
+//! - `log/`: appending, rolling, cutting, deleting, moving and syncing; reading without the owner;
+//! - `cleaner/`: compaction, away from the owner;
 //! - `producers/`: who wrote what, and the transactions that are open or were aborted;
 //! - `segment/`: the files of one segment;
 //! - `epochs`, `checkpoint`, `files`, `config`, `errors`, `types`: what all of them speak of.
@@ -18,6 +19,7 @@
 //! its own.
 
 mod checkpoint;
+mod cleaner;
 mod config;
 mod dir;
 pub mod dump;
@@ -35,16 +37,19 @@ mod segment;
 mod types;
 
 pub use checkpoint::{CleanShutdown, MetaProperties};
-pub use config::{CleanupPolicy, LogConfig, StoredCompression, TimestampKind};
+pub use cleaner::{
+    Cleaned, CleanerLimits, Cleaning, KeyRoom, Pacer, Progress, Replacement, Tombstones, Wanted,
+};
+pub use config::{CleanupPolicy, Compaction, LogConfig, StoredCompression, TimestampKind};
 pub use dir::{DirOwner, LogDir, LogDirError, PartitionDir};
 pub use epochs::{EpochEnd, EpochHistory, EpochStart};
-pub use errors::{AppendError, AppendRefusal, LogFault, ReadError, RecordError, RecordFlaw};
+pub use errors::{AppendError, AppendRefusal, CleaningStop, LogFault, ReadError, RecordError, RecordFlaw};
 pub use files::LogHost;
 pub use glance::Glance;
 pub use log::{
-    AbortedTransaction, AppendOutcome, Appended, Bounds, DeletedSegment, FileSlice, FirstBatch,
-    FollowerAppended, LeaderAppend, Log, Origin, ProduceVersionLimits, ReadView, RetentionRule, SyncJob,
-    SyncNeed, Synced, TimestampedOffset, check_payload,
+    AbortedTransaction, AppendOutcome, Appended, Bounds, CopyProgress, DeletedSegment, Dirt, Due, FileSlice,
+    FirstBatch, FollowerAppended, LeaderAppend, Log, LogCopy, Origin, ProduceVersionLimits, ReadView,
+    Replaced, RetentionRule, SyncJob, SyncNeed, Synced, TimestampedOffset, WholeCopy, check_payload,
 };
 pub use recovery::{OpenReport, Opening, TailCut};
 pub use types::{

@@ -10,6 +10,12 @@ static PRODUCER_STATE_NOT_REBUILT: AtomicBool = AtomicBool::new(false);
 static ORDERLY_STOP_KEEPS_ONE_BATCH: AtomicBool = AtomicBool::new(false);
 static UNSYNCED_TRUSTED_AFTER_RESTART: AtomicBool = AtomicBool::new(false);
 static FULL_DISK_IS_BROKEN: AtomicBool = AtomicBool::new(false);
+static KEYS_TAKEN_FOR_ONE: AtomicBool = AtomicBool::new(false);
+static TOMBSTONES_GO_AT_ONCE: AtomicBool = AtomicBool::new(false);
+static LAST_BATCH_OF_PRODUCER_CLEANED: AtomicBool = AtomicBool::new(false);
+static CLEANED_PAST_WATERMARK: AtomicBool = AtomicBool::new(false);
+static CLEANED_SEGMENT_NOT_SYNCED: AtomicBool = AtomicBool::new(false);
+static OLD_SEGMENTS_GO_FIRST: AtomicBool = AtomicBool::new(false);
 
 /// Switches a fault on for the life of the process. False when this crate has none of that name.
 #[must_use]
@@ -20,6 +26,12 @@ pub fn select(name: &str) -> bool {
         "orderly_stop_keeps_one_batch" => &ORDERLY_STOP_KEEPS_ONE_BATCH,
         "unsynced_trusted_after_restart" => &UNSYNCED_TRUSTED_AFTER_RESTART,
         "full_disk_is_broken" => &FULL_DISK_IS_BROKEN,
+        "keys_taken_for_one" => &KEYS_TAKEN_FOR_ONE,
+        "tombstones_go_at_once" => &TOMBSTONES_GO_AT_ONCE,
+        "last_batch_of_producer_cleaned" => &LAST_BATCH_OF_PRODUCER_CLEANED,
+        "cleaned_past_watermark" => &CLEANED_PAST_WATERMARK,
+        "cleaned_segment_not_synced" => &CLEANED_SEGMENT_NOT_SYNCED,
+        "old_segments_go_first" => &OLD_SEGMENTS_GO_FIRST,
         _ => return false,
     };
     fault.store(true, Ordering::Relaxed);
@@ -49,4 +61,34 @@ pub(crate) fn unsynced_trusted_after_restart() -> bool {
 /// A disk without room is taken for one that failed (breaks L-55).
 pub(crate) fn full_disk_is_broken() -> bool {
     FULL_DISK_IS_BROKEN.load(Ordering::Relaxed)
+}
+
+/// Keys are known by three bits, so that one supersedes another (breaks L-37).
+pub(crate) fn keys_taken_for_one() -> bool {
+    KEYS_TAKEN_FOR_ONE.load(Ordering::Relaxed)
+}
+
+/// A tombstone goes at its first cleaning, whoever has not seen it yet (breaks L-38).
+pub(crate) fn tombstones_go_at_once() -> bool {
+    TOMBSTONES_GO_AT_ONCE.load(Ordering::Relaxed)
+}
+
+/// The last batch of a producer goes like any other (breaks L-40).
+pub(crate) fn last_batch_of_producer_cleaned() -> bool {
+    LAST_BATCH_OF_PRODUCER_CLEANED.load(Ordering::Relaxed)
+}
+
+/// What is not committed supersedes what is (breaks L-35).
+pub(crate) fn cleaned_past_watermark() -> bool {
+    CLEANED_PAST_WATERMARK.load(Ordering::Relaxed)
+}
+
+/// A cleaned segment takes the place of the old ones before it is durable (breaks L-42).
+pub(crate) fn cleaned_segment_not_synced() -> bool {
+    CLEANED_SEGMENT_NOT_SYNCED.load(Ordering::Relaxed)
+}
+
+/// The old segments lose their names before the cleaned one is known to be whole (breaks L-42).
+pub(crate) fn old_segments_go_first() -> bool {
+    OLD_SEGMENTS_GO_FIRST.load(Ordering::Relaxed)
 }

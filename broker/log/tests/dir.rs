@@ -106,6 +106,7 @@ fn checkpoints_have_kafkas_names_and_text_and_come_back() {
         recover_from: Some(Offset(7)),
         log_start: Offset(2),
         high_watermark: Offset(6),
+        cleaned_upto: Offset::ZERO,
     };
     assert_eq!(open(&host).opening(&orders()), expected);
     let unknown = TopicPartition {

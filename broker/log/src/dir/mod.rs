@@ -35,17 +35,19 @@ pub struct LogDir {
     path: PathBuf,
     id: DirectoryId,
     clean_shutdown: Option<CleanShutdown>,
-    /// As the checkpoints on the disk say, these three; a recovery point that was only noted is higher here than there, and
+    /// As the checkpoints on the disk say, these four; a recovery point that was only noted is higher here than there, and
     /// never lower.
     recovery_points: BTreeMap<TopicPartition, Offset>,
     log_starts: BTreeMap<TopicPartition, Offset>,
     high_watermarks: BTreeMap<TopicPartition, Offset>,
+    cleaned: BTreeMap<TopicPartition, Offset>,
     _lock: LockGuard,
 }
 
 const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 const LOG_STARTS: &str = "log-start-offset-checkpoint";
 const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
+const CLEANED: &str = "cleaner-offset-checkpoint";
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 const LOCK: &str = ".lock";
 const DELETED: &str = "-delete";
@@ -55,6 +57,8 @@ const FUTURE: &str = "-future";
 const CLUSTER_METADATA: &str = "__cluster_metadata";
 /// A directory name with its suffix stays under what file systems allow.
 const NAME_BYTES_MAX: usize = 255;
+/// What makes such a name unique.
+const ID_DIGITS: usize = 32;
 
 impl LogDir {
     /// The identity of a directory without opening it; `None` if it has none yet.
@@ -118,6 +122,7 @@ impl LogDir {
             recovery_points: read_offsets(host, &path.join(RECOVERY_POINTS))?,
             log_starts: read_offsets(host, &path.join(LOG_STARTS))?,
             high_watermarks: read_offsets(host, &path.join(HIGH_WATERMARKS))?,
+            cleaned: read_offsets(host, &path.join(CLEANED))?,
             _lock: guard,
         })
     }
@@ -165,12 +170,31 @@ impl LogDir {
         })
     }
 
-    /// Copies of partitions that Apache Kafka was moving here from another of its log directories.
+    /// Copies of partitions that were being moved here from another log directory.
     ///
     /// # Errors
     /// Faults of the disk.
     pub fn copies_on_the_move(&self) -> Result<Vec<PartitionDir>, LogFault> {
         self.partitions_named(|name| TopicPartition::parse(before_suffix(name, FUTURE)?))
+    }
+
+    /// Whether the name of a copy of this partition's log would still say which it is.
+    pub fn has_room_for_suffix(partition: &TopicPartition) -> bool {
+        partition.to_string().len() + 1 + ID_DIGITS + FUTURE.len() <= NAME_BYTES_MAX
+    }
+
+    /// Makes the empty directory of such a copy, durably.
+    ///
+    /// # Errors
+    /// Faults of the disk.
+    pub fn begin_copy(&self, partition: &TopicPartition) -> Result<PartitionDir, LogFault> {
+        let (disk, path) = (&*self.host.disk, self.unique_path(partition, FUTURE));
+        disk.create_dir_all(&path)
+            .map_err(LogFault::io("create", &path))?;
+        disk.sync_dir(&self.path)
+            .map_err(LogFault::io("sync", &self.path))?;
+        let partition = partition.clone();
+        Ok(PartitionDir { partition, path })
     }
 
     /// Gives such a copy the partition's name: it is its log from here on.
@@ -183,6 +207,39 @@ impl LogDir {
             .map_err(LogFault::io("rename", &copy.path))?;
         disk.sync_dir(&self.path)
             .map_err(LogFault::io("sync", &self.path))
+    }
+
+    /// A log leaves for `to`, where it has a whole copy. Returns what is left here, for [`LogDir::remove`].
+    ///
+    /// It loses its name here first: a start refuses a log that lies in two directories, and takes the copy of one that lies in
+    /// none.
+    ///
+    /// # Errors
+    /// Faults of either disk. The log has its name here again then, if the disks allow it.
+    pub fn hand_over(&mut self, to: &mut LogDir, copy: &PartitionDir) -> Result<PathBuf, LogFault> {
+        let (disk, partition) = (self.host.disk.clone(), &copy.partition);
+        // What an earlier stay has left in the checkpoints there is not true of this log.
+        to.forget(partition)?;
+        let (here, left) = (
+            self.partition_path(partition),
+            self.unique_path(partition, DELETED),
+        );
+        disk.rename(&here, &left).map_err(LogFault::io("rename", &here))?;
+        let handed = disk
+            .sync_dir(&self.path)
+            .map_err(LogFault::io("sync", &self.path));
+        if let Err(fault) = handed.and_then(|()| to.take_over(copy)) {
+            drop(disk.rename(&to.partition_path(partition), &copy.path));
+            // Whatever the reason is, this directory cannot be used with a log that has no name.
+            disk.rename(&left, &here).map_err(|source| LogFault::Io {
+                doing: "rename",
+                path: left.clone(),
+                source,
+            })?;
+            drop(disk.sync_dir(&self.path));
+            return Err(fault);
+        }
+        Ok(left)
     }
 
     fn partitions_named(
@@ -218,6 +275,7 @@ impl LogDir {
             recover_from,
             log_start: of(&self.log_starts),
             high_watermark: of(&self.high_watermarks),
+            cleaned_upto: of(&self.cleaned),
         }
     }
 
@@ -236,12 +294,21 @@ impl LogDir {
         self.high_watermarks.get(partition).copied()
     }
 
+    /// How far the checkpoint says that it was compacted.
+    pub fn cleaned_upto(&self, partition: &TopicPartition) -> Option<Offset> {
+        self.cleaned.get(partition).copied()
+    }
+
     /// Lowers one recovery point in the checkpoint, at once; the others stay. Owed before a cut (see
     /// [`crate::Log::truncate_to`]). Nothing happens when the checkpoint does not hold a higher one.
     ///
     /// # Errors
     /// Faults of the disk.
     pub fn lower_recovery_point(&mut self, partition: &TopicPartition, to: Offset) -> Result<(), LogFault> {
+        // What is written in the place of what was cut off is not clean.
+        if self.cleaned_upto(partition).is_some_and(|cleaned| to < cleaned) {
+            self.forget_in(CLEANED, |dir| &mut dir.cleaned, partition)?;
+        }
         let held = self.recovery_points.get(partition).copied();
         let Some(held) = held.filter(|held| to < *held) else {
             return Ok(());
@@ -277,6 +344,7 @@ impl LogDir {
     /// # Errors
     /// Faults of the disk.
     pub fn forget(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
+        self.forget_in(CLEANED, |dir| &mut dir.cleaned, partition)?;
         self.forget_in(RECOVERY_POINTS, |dir| &mut dir.recovery_points, partition)?;
         self.forget_in(LOG_STARTS, |dir| &mut dir.log_starts, partition)?;
         self.forget_in(HIGH_WATERMARKS, |dir| &mut dir.high_watermarks, partition)
@@ -322,6 +390,19 @@ impl LogDir {
     /// Faults of the disk; it then says what it said before.
     pub fn write_high_watermarks(&mut self, marks: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
         self.replace_in(HIGH_WATERMARKS, |dir| &mut dir.high_watermarks, marks)
+    }
+
+    /// Replaces the checkpoint of the cleaner. Logs that were never cleaned are left out.
+    ///
+    /// # Errors
+    /// Faults of the disk; it then says what it said before.
+    pub fn write_cleaned(&mut self, marks: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
+        let cleaned = marks.iter().filter(|(_, upto)| Offset::ZERO < *upto);
+        let cleaned: Vec<_> = cleaned.cloned().collect();
+        match cleaned.is_empty() && self.cleaned.is_empty() {
+            true => Ok(()),
+            false => self.replace_in(CLEANED, |dir| &mut dir.cleaned, &cleaned),
+        }
     }
 
     /// What could not be written is not taken for written: a recovery point that must be lowered would count as lowered.
@@ -375,7 +456,7 @@ impl LogDir {
         self.rename_partition(partition, STRAY)
     }
 
-    fn rename_partition(&mut self, partition: &TopicPartition, suffix: &str) -> Result<PathBuf, LogFault> {
+    fn unique_path(&self, partition: &TopicPartition, suffix: &str) -> PathBuf {
         let unique = format!(
             ".{:016x}{:016x}{suffix}",
             self.host.entropy.next_u64(),
@@ -383,7 +464,14 @@ impl LogDir {
         );
         let mut name = partition.to_string();
         name.truncate(NAME_BYTES_MAX - unique.len());
-        let (from, to) = (self.partition_path(partition), self.path.join(name + &unique));
+        self.path.join(name + &unique)
+    }
+
+    fn rename_partition(&mut self, partition: &TopicPartition, suffix: &str) -> Result<PathBuf, LogFault> {
+        let (from, to) = (
+            self.partition_path(partition),
+            self.unique_path(partition, suffix),
+        );
         self.host
             .disk
             .rename(&from, &to)
@@ -437,7 +525,7 @@ impl LogDir {
 /// cut short, and then the id must be one. Nobody else's directory is meant.
 fn before_suffix<'a>(name: &'a str, suffix: &str) -> Option<&'a str> {
     let (partition, unique) = name.strip_suffix(suffix)?.rsplit_once('.')?;
-    let is_id = unique.len() == 32 && unique.bytes().all(|b| b.is_ascii_hexdigit());
+    let is_id = unique.len() == ID_DIGITS && unique.bytes().all(|b| b.is_ascii_hexdigit());
     let is_ours = is_id || (!unique.is_empty() && TopicPartition::parse(partition).is_some());
     is_ours.then_some(partition)
 }

@@ -1,11 +1,14 @@
 //! The log of one partition, as its one owner sees it: its parts, its bounds, and what readers get to see.
 //!
-//! Appending, cutting, deleting and syncing are in modules of their own, and so is what readers do without the owner. Must
+//! Appending, cutting, deleting, cleaning and syncing are in modules of their own, and so is what readers do without the owner. Must
 //! not: know who asks, or wait for a disk beyond the one write of an append.
 
 mod active;
 mod append;
+mod copy;
+mod dirt;
 mod epochs_file;
+mod replace;
 mod retention;
 mod roll;
 mod save;
@@ -16,12 +19,15 @@ mod truncate;
 mod validate;
 mod view;
 
+use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
 use host::{File, OpenHow, WallMs};
 
+use self::dirt::Cleanliness;
+use self::replace::Rename;
 use self::syncs::Syncs;
 use self::view::Snapshot;
 use crate::checkpoint;
@@ -35,7 +41,10 @@ use crate::types::{LeaderEpoch, Offset, TopicId};
 
 pub(crate) use self::active::{Active, AgeFrom};
 pub use self::append::{AppendOutcome, Appended, FollowerAppended, LeaderAppend, SyncNeed};
+pub use self::copy::{CopyProgress, LogCopy, WholeCopy};
+pub use self::dirt::{Dirt, Due};
 pub(crate) use self::epochs_file::write_epochs;
+pub use self::replace::Replaced;
 pub use self::retention::{DeletedSegment, RetentionRule};
 pub(crate) use self::small_files::read_snapshot;
 pub use self::sync::{SyncJob, Synced};
@@ -66,7 +75,12 @@ pub struct Log {
     identity: Identity,
     small_files: SmallFiles,
     syncs: Arc<Syncs>,
+    cleanliness: Cleanliness,
+    /// What a replacement of segments still has to do, in order; nothing, unless the disk refused.
+    renames: VecDeque<Rename>,
     published: Arc<ArcSwap<Snapshot>>,
+    /// Held while the directory has another name than readers know.
+    renaming: Arc<Mutex<()>>,
 }
 
 /// How safe it is whose directory this is.
@@ -207,7 +221,10 @@ impl Log {
             identity,
             small_files: SmallFiles::AsWritten,
             syncs: Arc::default(),
+            cleanliness: Cleanliness::default(),
+            renames: VecDeque::new(),
             published: Arc::new(ArcSwap::from_pointee(snapshot)),
+            renaming: Arc::default(),
         }
     }
 
@@ -226,8 +243,11 @@ impl Log {
         &self.config
     }
 
-    /// Replaces the configuration; it counts from the next append.
+    /// Replaces the configuration; it counts from the next append. A cleaning by other rules ends (BC-101).
     pub fn configure(&mut self, config: LogConfig) {
+        if (config.cleanup, config.compaction) != (self.config.cleanup, self.config.compaction) {
+            self.cleanliness.call_off();
+        }
         self.config = config;
     }
 
@@ -235,6 +255,7 @@ impl Log {
     pub fn view(&self) -> ReadView {
         ReadView {
             current: self.published.clone(),
+            renaming: self.renaming.clone(),
         }
     }
 
@@ -309,11 +330,13 @@ impl Log {
                 .iter()
                 .zip(&self.segments)
                 .all(|(a, b)| Arc::ptr_eq(a, b));
-        let segments = if same {
-            shown.segments.clone()
-        } else {
-            self.segments.clone().into()
-        };
+        self.show(match same {
+            true => shown.segments.clone(),
+            false => self.segments.clone().into(),
+        });
+    }
+
+    fn show(&self, segments: Arc<[Arc<Segment>]>) {
         self.published.store(Arc::new(Snapshot {
             segments,
             bounds: self.bounds,
@@ -342,6 +365,7 @@ impl Log {
     /// Faults of the disk: index entries are written first. Those that a full disk has no room for stay in memory; every
     /// handle is given back all the same.
     pub fn release_idle(&mut self) -> Result<(), LogFault> {
+        self.settle_renames()?;
         let mut released = Ok(());
         for segment in &self.segments {
             let unloaded = segment.unload();

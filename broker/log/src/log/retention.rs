@@ -8,7 +8,7 @@ use host::WallMs;
 
 use super::{Log, Names};
 use crate::errors::{LogFault, ReadError};
-use crate::files::file_name;
+use crate::files::{DELETED, file_name, with_ending};
 use crate::segment::Segment;
 use crate::types::Offset;
 
@@ -38,11 +38,15 @@ pub struct DeletedSegment {
 
 impl Log {
     /// Deletes the segments that retention allows, oldest first; the log start moves up to the first that stays. Their
-    /// files are renamed; the caller removes the returned paths after `file.delete.delay.ms`.
+    /// files are renamed; the caller removes the returned paths after `file.delete.delay.ms`. None goes during a cleaning.
     ///
     /// # Errors
     /// Faults of the disk.
     pub fn delete_old_segments(&mut self, now: WallMs) -> Result<Vec<DeletedSegment>, LogFault> {
+        if self.cleanliness.is_being_cleaned() {
+            return Ok(Vec::new());
+        }
+        self.settle_renames()?;
         let mut rules = self.deletable(now)?;
         if rules.len() == self.segments.len() {
             match self.leave_segment(now) {
@@ -89,9 +93,7 @@ impl Log {
             .into_iter()
             .chain([snapshot])
         {
-            let mut deleted = path.as_os_str().to_owned();
-            deleted.push(".deleted");
-            let deleted = PathBuf::from(deleted);
+            let deleted = with_ending(&path, DELETED);
             match self.host.disk.rename(&path, &deleted) {
                 Ok(()) => renamed.push(deleted),
                 Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
@@ -151,18 +153,7 @@ impl Log {
     }
 
     fn is_older_than(&self, place: usize, limit_ms: u64, now: WallMs) -> Result<bool, LogFault> {
-        let segment = &self.segments[place];
-        let newest = match segment.peak()?.timestamp {
-            timestamp if 0 <= timestamp => timestamp,
-            _ => {
-                segment
-                    .log
-                    .get()?
-                    .modified()
-                    .map_err(LogFault::io("look at", segment.log.path()))?
-                    .0
-            }
-        };
+        let newest = self.segments[place].last_time()?;
         Ok(i64::try_from(limit_ms).unwrap_or(i64::MAX) < now.0.saturating_sub(newest))
     }
 }

@@ -62,7 +62,13 @@ impl Log {
             AgeFrom::Record(since) if 0 <= since => max_timestamp.saturating_sub(since),
             _ => now.0.saturating_sub(self.active.created.0),
         };
-        let limit_ms = self.config.segment_ms.saturating_sub(self.active.jitter_ms);
+        let lag_max_ms = self
+            .config
+            .compaction
+            .lag_max_ms
+            .filter(|_| self.config.cleanup.compacts());
+        let limit_ms = self.config.segment_ms.min(lag_max_ms.unwrap_or(u64::MAX));
+        let limit_ms = limit_ms.saturating_sub(self.active.jitter_ms);
         Ok(i64::try_from(limit_ms).unwrap_or(i64::MAX) < age_ms)
     }
 

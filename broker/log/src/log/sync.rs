@@ -211,6 +211,8 @@ impl Log {
     /// # Errors
     /// Faults of the disk.
     pub fn close(&mut self) -> Result<Option<SyncJob>, LogFault> {
+        self.cleanliness.call_off();
+        self.settle_renames()?;
         // Without a record and without a producer there is nothing that the next start could read from a snapshot.
         let is_bare = self.bounds.log_end == self.segments[0].base && self.producers.is_empty();
         if self.snapshot_at != Some(self.bounds.log_end) && !is_bare {

@@ -41,6 +41,7 @@ impl Log {
         if end < self.segments[0].base {
             return self.restart_at(end);
         }
+        self.settle_renames()?;
         self.timeline += 1;
         let kept = self.segments.partition_point(|segment| segment.base <= end);
         let cut = self.segments[kept - 1].clone();
@@ -77,6 +78,8 @@ impl Log {
     }
 
     pub(super) fn begin_anew_at(&mut self, start: Offset) -> Result<(), LogFault> {
+        self.settle_renames()?;
+        self.cleanliness.cut(Offset::ZERO);
         self.timeline += 1;
         let begun = Arc::new(Segment::without_indexes(&self.host.disk, &self.dir, start, 0));
         let gone = std::mem::replace(&mut self.segments, vec![begun]);
@@ -131,6 +134,7 @@ impl Log {
         self.bounds.high_watermark = self.bounds.high_watermark.min(end);
         self.bounds.last_stable = self.bounds.last_stable.min(end);
         self.recovery_point = self.recovery_point.min(end);
+        self.cleanliness.cut(end);
     }
 
     /// Producers and epochs are those of what is left.

@@ -100,7 +100,7 @@ pub(super) fn admit(
         return Ok(stored_form(batch, None, config, now, max_timestamp));
     }
     let limit = config.max_message_bytes as usize;
-    let mut folding = Folding::new(stored, level(config.compression), limit);
+    let mut folding = Folding::new(stored, config.compression.level(), limit);
     let mut fold = |plain: &[u8]| folding.append(plain);
     let max_timestamp = check_records(batch, records.watched_by(&mut fold), config, now, deltas)?;
     let folded = folding.finish();
@@ -254,23 +254,7 @@ fn stored_codec(wanted: StoredCompression, header: &BatchHeader) -> Option<Codec
     if header.attributes.is_control() {
         return None;
     }
-    match wanted {
-        StoredCompression::Producer => None,
-        StoredCompression::Uncompressed => Some(Codec::None),
-        StoredCompression::Gzip(_) => Some(Codec::Gzip),
-        StoredCompression::Snappy => Some(Codec::Snappy),
-        StoredCompression::Lz4(_) => Some(Codec::Lz4),
-        StoredCompression::Zstd(_) => Some(Codec::Zstd),
-    }
-}
-
-fn level(wanted: StoredCompression) -> Option<i32> {
-    match wanted {
-        StoredCompression::Gzip(level) | StoredCompression::Lz4(level) | StoredCompression::Zstd(level) => {
-            Some(level)
-        }
-        StoredCompression::Producer | StoredCompression::Uncompressed | StoredCompression::Snappy => None,
-    }
+    wanted.codec()
 }
 
 /// The batch as it will be stored: only what must differ from what came does. `rebuilt` are the records in another codec.
@@ -298,17 +282,9 @@ fn stored_form(
     if let Some((codec, bytes)) = rebuilt {
         records = bytes;
         header.attributes = header.attributes.with_codec(codec);
-        let behind_length = HEADER_SIZE - 12 + records.len();
-        header.length = i32::try_from(behind_length).expect("what may be stored is below 2 GiB");
     }
     if header != batch.header {
-        header.crc = checksum(&header, &records);
+        header.seal_over(&records);
     }
     Admitted { header, records }
-}
-
-/// The checksum of a header and what follows it, without putting them together.
-fn checksum(header: &BatchHeader, records: &[u8]) -> u32 {
-    let bytes = header.to_bytes();
-    crc32c::crc32c_append(crc32c::crc32c(&bytes[21..]), records)
 }

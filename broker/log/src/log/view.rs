@@ -4,7 +4,7 @@
 //! wait for it, and never see half of a change. Must not: change anything.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
 use host::File;
@@ -99,6 +99,7 @@ pub(super) struct Snapshot {
 #[derive(Clone, Debug)]
 pub struct ReadView {
     pub(super) current: Arc<ArcSwap<Snapshot>>,
+    pub(super) renaming: Arc<Mutex<()>>,
 }
 
 impl ReadView {
@@ -195,17 +196,19 @@ impl ReadView {
                 Err(stop) => stop,
             };
             // A segment that was deleted or cut under an old snapshot looks damaged; under the present one it is.
-            let newer = self.current.load_full();
-            if Arc::ptr_eq(&now.segments, &newer.segments) {
-                return Err(stop.into_fault());
-            }
-            now = newer;
+            now = self.newer_than(&now).ok_or_else(|| stop.into_fault())?;
         }
+    }
+
+    /// The present snapshot, if it has other segments.
+    pub(super) fn newer_than(&self, then: &Snapshot) -> Option<Arc<Snapshot>> {
+        drop(self.renaming.lock());
+        Some(self.current.load_full()).filter(|now| !Arc::ptr_eq(&then.segments, &now.segments))
     }
 }
 
 impl Snapshot {
-    fn size_of(&self, place: usize) -> u32 {
+    pub(super) fn size_of(&self, place: usize) -> u32 {
         if place + 1 == self.segments.len() {
             self.end_position
         } else {
@@ -214,7 +217,7 @@ impl Snapshot {
     }
 
     /// The segment that holds `offset`, or would.
-    fn place_of(&self, offset: Offset) -> usize {
+    pub(super) fn place_of(&self, offset: Offset) -> usize {
         self.segments
             .partition_point(|segment| segment.base <= offset)
             .saturating_sub(1)

@@ -2,6 +2,7 @@
 //!
 //! A marker that aborts a transaction also goes into the index of its segment.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use wire::batch::{Batch, BatchHeader};
@@ -10,7 +11,7 @@ use super::recall::recall;
 use super::{Producers, TransactionEnd};
 use crate::errors::LogFault;
 use crate::segment::{AbortedEntry, ReadAhead, ScanStop, Segment};
-use crate::types::{CoordinatorEpoch, Offset};
+use crate::types::{CoordinatorEpoch, Offset, ProducerId};
 
 /// Tells the producers about all batches at or behind `from`; those at or behind `index_from` also fill the indexes of
 /// aborted transactions.
@@ -21,6 +22,7 @@ pub(crate) fn replay_from(
     index_from: Offset,
 ) -> Result<(), LogFault> {
     recall(segments, producers, from)?;
+    end_what_was_cleaned(segments, producers, from)?;
     let first = segments
         .partition_point(|segment| segment.base <= from)
         .saturating_sub(1);
@@ -50,6 +52,45 @@ pub(crate) fn replay_from(
         }
     }
     Ok(())
+}
+
+/// A snapshot may be older than a cleaning, which took the batches of a transaction that was open then, and after them its marker.
+/// Nothing would end that transaction any more.
+fn end_what_was_cleaned(
+    segments: &[Arc<Segment>],
+    producers: &mut Producers,
+    at: Offset,
+) -> Result<(), LogFault> {
+    for (id, producer) in &mut producers.by_id {
+        if let Some(first) = producer.open_from.filter(|first| segments[0].base <= *first)
+            && !has_batch_of(segments, *id, first..at).map_err(ScanStop::into_fault)?
+        {
+            producer.open_from = None;
+        }
+    }
+    Ok(())
+}
+
+fn has_batch_of(segments: &[Arc<Segment>], id: ProducerId, among: Range<Offset>) -> Result<bool, ScanStop> {
+    let first = segments.partition_point(|segment| segment.base <= among.start) - 1;
+    for segment in segments[first..]
+        .iter()
+        .take_while(|segment| segment.base < among.end)
+    {
+        let Some(start) = segment.find(among.start, segment.size())? else {
+            continue;
+        };
+        let scanner = segment.scan(start.position, segment.size(), ReadAhead::Little);
+        let mut scanner = scanner.map_err(ScanStop::Fault)?;
+        while let Some(found) = scanner.next_header()?
+            && found.header.base_offset < among.end.0
+        {
+            if found.header.producer_id == id.0 {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 /// Tells the producers about a batch that is in the log; a transaction that it aborts goes into the segment's index.

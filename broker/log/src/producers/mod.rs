@@ -62,6 +62,28 @@ pub(crate) enum TransactionEnd {
     Committed,
 }
 
+/// The batch from which a producer goes on: it stays, if only as a header (L-40).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LastWord {
+    /// The one that ends here has its last sequence.
+    Records(Offset),
+    /// It wrote nothing in this epoch, which its markers tell.
+    Markers(ProducerEpoch),
+    /// All that is remembered of it may still be cut off, and any batch before may be the last then.
+    Undecided,
+}
+
+impl LastWord {
+    /// Whether this batch of that producer is it.
+    pub(crate) fn is(self, header: &BatchHeader) -> bool {
+        match self {
+            LastWord::Records(last) => header.last_offset() == last.0,
+            LastWord::Markers(epoch) => header.attributes.is_control() && header.producer_epoch == epoch.0,
+            LastWord::Undecided => true,
+        }
+    }
+}
+
 /// All producers of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Producers {
@@ -77,6 +99,17 @@ impl Producers {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.iter().next().is_none()
+    }
+
+    /// As of what is committed: a replica that copies the cleaned log may never get the rest.
+    pub(crate) fn last_words(&self, high_watermark: Offset) -> BTreeMap<ProducerId, LastWord> {
+        let word =
+            |producer: &Producer| match producer.batches.iter().rfind(|batch| batch.last < high_watermark) {
+                Some(batch) => LastWord::Records(batch.last),
+                None if producer.batches.is_empty() => LastWord::Markers(producer.epoch),
+                None => LastWord::Undecided,
+            };
+        self.iter().map(|(id, producer)| (id, word(producer))).collect()
     }
 
     /// What is said later of a producer counts; of what was said before, the batches of the same epoch stay remembered.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::replacement;
 use crate::errors::LogFault;
-use crate::files::{LogHost, file_name, parse_file_name, remove_if_there};
+use crate::files::{CLEANED, DELETED, LogHost, file_name, parse_file_name, remove_if_there};
 use crate::joints::JOINT;
 use crate::segment::FileSizes;
 use crate::types::Offset;
@@ -46,7 +46,7 @@ pub(super) fn list_and_tidy(host: &LogHost, dir: &Path) -> Result<Listing, LogFa
         let name = entry.name.as_str();
         if let Some(base) = parse_file_name(name, JOINT) {
             listing.joints.insert(base);
-        } else if [".deleted", ".cleaned", ".tmp"]
+        } else if [DELETED, CLEANED, ".tmp"]
             .iter()
             .any(|suffix| name.ends_with(suffix))
         {

@@ -102,6 +102,7 @@ impl Log {
             snapshot_at,
             names,
         });
+        log.was_cleaned(opening.cleaned_upto, now);
         log.save_recovered(opening.recover_from, report.tail_cut.is_some())?;
         log.publish(high_watermark, log.last_stable_below(high_watermark));
         Ok((log, report))

@@ -1,4 +1,4 @@
-//! Segments that were being replaced by others when a process ended: Kafka's cleaner makes them smaller, and splits those that
+//! Segments that were being replaced by others when a process ended: a cleaner makes them smaller, and Kafka splits those that
 //! hold too many offsets (L-18).
 //!
 //! ```text
@@ -15,12 +15,9 @@ use std::path::{Path, PathBuf};
 use host::{OpenHow, PathEntry};
 
 use crate::errors::LogFault;
-use crate::files::{LogHost, file_name, remove_if_there};
+use crate::files::{CLEANED, LogHost, SWAP, file_name, remove_if_there};
 use crate::segment::{ReadAhead, Scanner, Segment};
 use crate::types::Offset;
-
-const CLEANED: &str = ".cleaned";
-const SWAP: &str = ".swap";
 
 /// Finishes or undoes it. Returns the files that were set aside, as they are called now; `None` if nothing was replaced.
 pub(super) fn settle(

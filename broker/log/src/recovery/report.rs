@@ -14,6 +14,8 @@ pub struct Opening {
     pub log_start: Offset,
     /// Watermark as last checkpointed (L-23).
     pub high_watermark: Offset,
+    /// How far it was compacted, as last checkpointed (L-35).
+    pub cleaned_upto: Offset,
 }
 
 /// What opening a log did.

@@ -1,6 +1,6 @@
 //! Which segments of a log are trusted, which are checked, and which are none of its own (L-16, L-17).
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use super::listing::{Indexes, Listing};
@@ -8,7 +8,7 @@ use super::report::{OpenReport, Opening, TailCut};
 use crate::config::LogConfig;
 use crate::epochs::{EpochChange, EpochHistory};
 use crate::errors::LogFault;
-use crate::files::{LogHost, file_name, remove_if_there};
+use crate::files::{LogHost, file_name, remove_if_there, with_ending};
 use crate::joints::JOINT;
 use crate::segment::{FileSizes, ReadAhead, ScanStop, Segment, find_end};
 use crate::types::{LeaderEpoch, Offset};
@@ -117,9 +117,7 @@ impl Recovery<'_> {
     /// Takes the name away from a file that is none of the log's, and deletes nothing.
     fn set_aside(&mut self, base: Offset) -> Result<(), LogFault> {
         for path in Segment::paths(self.dir, base) {
-            let mut stray = path.as_os_str().to_owned();
-            stray.push(".stray");
-            let stray = PathBuf::from(stray);
+            let stray = with_ending(&path, ".stray");
             match self.host.disk.rename(&path, &stray) {
                 Ok(()) => self.report.set_aside.push(stray),
                 Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}

@@ -114,6 +114,14 @@ impl AbortedIndex {
         }
     }
 
+    pub(super) fn file(&self) -> &LazyFile {
+        &self.file
+    }
+
+    pub(super) fn size_bytes(&self) -> u64 {
+        self.size_bytes.load(Ordering::Acquire)
+    }
+
     pub(crate) fn release(&self) {
         self.file.release();
     }

@@ -313,6 +313,20 @@ impl<E: Entry> Index<E> {
         self.unsynced = false;
     }
 
+    /// What its file holds once all is written out.
+    pub(super) fn bytes(&self) -> Result<Vec<u8>, LogFault> {
+        let State::Loaded { entries, .. } = &self.state else {
+            return self.file.front(self.count() * E::SIZE);
+        };
+        let mut bytes = Vec::with_capacity(entries.len() * E::SIZE);
+        entries.iter().for_each(|entry| entry.write(&mut bytes));
+        Ok(bytes)
+    }
+
+    pub(super) fn file(&self) -> &LazyFile {
+        &self.file
+    }
+
     /// Gives the file handle back.
     pub(crate) fn release(&self) {
         self.file.release();

@@ -5,14 +5,16 @@
 //! Must not: know what comes before or behind it.
 
 mod aborted;
+mod age;
 mod index;
 mod scan;
+mod succession;
 mod tail;
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use host::{Disk, File};
 use wire::batch::BatchHeader;
@@ -21,7 +23,7 @@ use self::aborted::AbortedIndex;
 use self::index::{Index, OffsetEntry, TimeEntry};
 use self::scan::Located;
 use crate::errors::LogFault;
-use crate::files::{LazyFile, file_name, remove_if_there};
+use crate::files::{LazyFile, file_name, remove_if_there, with_ending};
 use crate::types::Offset;
 
 pub(crate) use self::aborted::AbortedEntry;
@@ -47,6 +49,8 @@ pub(crate) struct Segment {
     size: AtomicU32,
     lookups: RwLock<Lookups>,
     peak: Mutex<Option<TimePeak>>,
+    /// The time of its first batch, once somebody asked.
+    first_time: OnceLock<i64>,
 }
 
 #[derive(Debug)]
@@ -82,18 +86,23 @@ pub(crate) struct FileSizes {
 impl Segment {
     /// The segment of files that exist.
     pub(crate) fn on_disk(disk: &Arc<dyn Disk>, dir: &Path, base: Offset, sizes: FileSizes) -> Segment {
+        Segment::of_files(lazy(disk, dir, base, ""), base, sizes)
+    }
+
+    fn of_files([log, index, time_index, aborted]: [LazyFile; 4], base: Offset, sizes: FileSizes) -> Segment {
         let lookups = Lookups {
-            offsets: Index::on_disk(lazy(disk, dir, base, ".index"), sizes.index),
-            times: Index::on_disk(lazy(disk, dir, base, ".timeindex"), sizes.time_index),
+            offsets: Index::on_disk(index, sizes.index),
+            times: Index::on_disk(time_index, sizes.time_index),
             tail: VecDeque::new(),
         };
         Segment {
             base,
-            log: lazy(disk, dir, base, ".log"),
-            aborted: AbortedIndex::on_disk(lazy(disk, dir, base, ".txnindex"), sizes.aborted),
+            log,
+            aborted: AbortedIndex::on_disk(aborted, sizes.aborted),
             size: AtomicU32::new(sizes.log),
             lookups: RwLock::new(lookups),
             peak: Mutex::new(None),
+            first_time: OnceLock::new(),
         }
     }
 
@@ -111,15 +120,20 @@ impl Segment {
 
     /// The segment of a log file of `size` bytes whose indexes are to be built anew.
     pub(crate) fn without_indexes(disk: &Arc<dyn Disk>, dir: &Path, base: Offset, size: u32) -> Segment {
+        Segment::unindexed(lazy(disk, dir, base, ""), base, size)
+    }
+
+    fn unindexed([log, index, time_index, aborted]: [LazyFile; 4], base: Offset, size: u32) -> Segment {
         let lookups = Lookups {
-            offsets: Index::empty(lazy(disk, dir, base, ".index")),
-            times: Index::empty(lazy(disk, dir, base, ".timeindex")),
+            offsets: Index::empty(index),
+            times: Index::empty(time_index),
             tail: VecDeque::new(),
         };
         Segment {
             base,
-            log: lazy(disk, dir, base, ".log"),
-            aborted: AbortedIndex::on_disk(lazy(disk, dir, base, ".txnindex"), 0),
+            log,
+            aborted: AbortedIndex::on_disk(aborted, 0),
+            first_time: OnceLock::new(),
             size: AtomicU32::new(size),
             lookups: RwLock::new(lookups),
             peak: Mutex::new(Some(TimePeak {
@@ -149,6 +163,7 @@ impl Segment {
                 .prefix(first_gone.map_or(Offset(i64::MAX), |batch| batch.base))?,
             size: AtomicU32::new(size),
             lookups: RwLock::new(kept),
+            first_time: OnceLock::new(),
             peak: Mutex::new(None),
         })
     }
@@ -389,6 +404,7 @@ impl Place {
     }
 }
 
-fn lazy(disk: &Arc<dyn Disk>, dir: &Path, base: Offset, suffix: &str) -> LazyFile {
-    LazyFile::new(disk.clone(), dir.join(file_name(base, suffix)))
+/// The files of a segment in the order of [`Segment::paths`], with `ending` behind their names.
+fn lazy(disk: &Arc<dyn Disk>, dir: &Path, base: Offset, ending: &str) -> [LazyFile; 4] {
+    Segment::paths(dir, base).map(|path| LazyFile::new(disk.clone(), with_ending(&path, ending)))
 }

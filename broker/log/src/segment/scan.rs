@@ -19,6 +19,8 @@ pub(crate) enum ReadAhead {
     Little,
     /// Many: for reading everything.
     Much,
+    /// As is configured.
+    Bytes(u32),
 }
 
 impl ReadAhead {
@@ -27,6 +29,7 @@ impl ReadAhead {
             // Twice the default distance of index entries.
             ReadAhead::Little => 8 * 1024,
             ReadAhead::Much => 256 * 1024,
+            ReadAhead::Bytes(size_bytes) => size_bytes.into(),
         }
     }
 }
@@ -136,24 +139,26 @@ impl Scanner {
         if left == 0 {
             return Ok(None);
         }
-        let path = self.path.clone();
-        let bad = |what: String| ScanStop::Bad {
-            path: path.clone(),
-            position,
-            what,
-        };
         if left < HEADER_SIZE as u64 {
-            return Err(bad(format!("{left} bytes are less than a batch's header")));
+            return Err(self.bad(format!("{left} bytes are less than a batch's header")));
         }
         let header = BatchHeader::parse(&self.bytes(position, HEADER_SIZE)?)
-            .map_err(|e: BatchError| bad(e.to_string()))?;
+            .map_err(|e: BatchError| self.bad(e.to_string()))?;
         if left < header.size() as u64 {
-            return Err(bad(format!(
+            return Err(self.bad(format!(
                 "a batch of {} bytes where {left} are left",
                 header.size()
             )));
         }
         Ok(Some(Located { position, header }))
+    }
+
+    fn bad(&self, what: String) -> ScanStop {
+        ScanStop::Bad {
+            path: self.path.clone(),
+            position: self.at,
+            what,
+        }
     }
 
     /// `size` bytes at `at`, which the caller knows to be in the file.

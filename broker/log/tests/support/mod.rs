@@ -45,6 +45,7 @@ pub fn recovering(from: i64) -> Opening {
         recover_from: Some(Offset(from)),
         log_start: Offset::ZERO,
         high_watermark: Offset::ZERO,
+        cleaned_upto: Offset::ZERO,
     }
 }
 
@@ -53,6 +54,7 @@ pub fn clean() -> Opening {
         recover_from: None,
         log_start: Offset::ZERO,
         high_watermark: Offset::ZERO,
+        cleaned_upto: Offset::ZERO,
     }
 }
 

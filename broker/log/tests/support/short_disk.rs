@@ -28,6 +28,12 @@ impl ShortDisk {
         }
     }
 
+    /// Refuses the `nth` call from now on.
+    #[allow(dead_code, reason = "each test file uses its part")]
+    pub fn refuse(&self, nth: usize) {
+        self.left.store(nth, Ordering::Relaxed);
+    }
+
     pub fn has_refused(&self) -> bool {
         self.left.load(Ordering::Relaxed) == 0
     }
@@ -88,6 +94,10 @@ impl File for ShortFile {
 
     fn modified(&self) -> io::Result<WallMs> {
         self.file.modified()
+    }
+
+    fn set_modified(&self, time: WallMs) -> io::Result<()> {
+        self.file.set_modified(time)
     }
 
     fn as_fd(&self) -> Option<BorrowedFd<'_>> {
