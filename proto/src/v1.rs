@@ -1391,6 +1391,33 @@ pub struct AllocateProducerIdsReply {
     #[prost(int32, tag = "3")]
     pub count: i32,
 }
+/// In which of its log directories replicas of a broker lie (R3.81).
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AssignDirectoriesRequest {
+    #[prost(int32, tag = "1")]
+    pub broker: i32,
+    #[prost(int64, tag = "2")]
+    pub broker_epoch: i64,
+    #[prost(message, repeated, tag = "3")]
+    pub replicas: ::prost::alloc::vec::Vec<ReplicaDirectory>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReplicaDirectory {
+    /// Base64url, both ids.
+    #[prost(string, tag = "1")]
+    pub topic_id: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub partition: i32,
+    #[prost(string, tag = "3")]
+    pub directory: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AssignDirectoriesReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+    #[prost(int64, tag = "2")]
+    pub visible_at: i64,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CreatePartitionsRequest {
     #[prost(message, optional, tag = "1")]
@@ -2084,6 +2111,30 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("millrace.v1.Admin", "AllocateProducerIds"));
             self.inner.unary(req, path, codec).await
         }
+        pub async fn assign_directories(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AssignDirectoriesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AssignDirectoriesReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/AssignDirectories",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "AssignDirectories"));
+            self.inner.unary(req, path, codec).await
+        }
         pub async fn create_partitions(
             &mut self,
             request: impl tonic::IntoRequest<super::CreatePartitionsRequest>,
@@ -2364,6 +2415,13 @@ pub mod admin_server {
             request: tonic::Request<super::AllocateProducerIdsRequest>,
         ) -> std::result::Result<
             tonic::Response<super::AllocateProducerIdsReply>,
+            tonic::Status,
+        >;
+        async fn assign_directories(
+            &self,
+            request: tonic::Request<super::AssignDirectoriesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AssignDirectoriesReply>,
             tonic::Status,
         >;
         async fn create_partitions(
@@ -2671,6 +2729,51 @@ pub mod admin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AllocateProducerIdsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Admin/AssignDirectories" => {
+                    #[allow(non_camel_case_types)]
+                    struct AssignDirectoriesSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::AssignDirectoriesRequest>
+                    for AssignDirectoriesSvc<T> {
+                        type Response = super::AssignDirectoriesReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AssignDirectoriesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::assign_directories(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AssignDirectoriesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,7 +1,7 @@
 //! From a command to a decision, by the subject that it belongs to. This file alone knows them all.
 
 use crate::access::{alter_client_quotas, alter_user_scram_credentials, create_acls, delete_acls};
-use crate::brokers::{fencing, heartbeat, producer_ids, registration, unregistration};
+use crate::brokers::{assignment, fencing, heartbeat, producer_ids, registration, unregistration};
 use crate::command::Command;
 use crate::configs::alter_configs;
 use crate::decision::{Decision, View};
@@ -26,6 +26,7 @@ pub fn decide(view: &View<'_>, liveness: &Liveness, command: &Command) -> Result
         Command::DeleteTopics(command) => delete_topics::delete(view, command),
         Command::AlterPartition(command) => alter_partition::alter(view, liveness, command),
         Command::AllocateProducerIds { broker, epoch } => producer_ids::allocate(view, *broker, *epoch),
+        Command::AssignDirectories(command) => assignment::assign(view, command),
         Command::ElectPreferredLeaders => Ok(preferred::elect(view)),
         Command::CreatePartitions(command) => create_partitions::create(view, command),
         Command::AlterConfigs(command) => alter_configs::alter(view, command),

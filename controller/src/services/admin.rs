@@ -18,7 +18,7 @@ use super::caller::{broker_itself, on_behalf_of};
 use super::denials;
 use super::desk::Desk;
 use super::refusal::{malformed, refused};
-use super::requests::{config_alteration, more_partitions, new_topic, proposal, topic_ref};
+use super::requests::{config_alteration, directories, more_partitions, new_topic, proposal, topic_ref};
 use crate::claims::Claims;
 use crate::directory::draw;
 use crate::inbox::{Answer, Asking};
@@ -247,6 +247,25 @@ impl v1::admin_server::Admin for Admin {
             }
             Ok(other) => reply.refusal = self.refused(&out_of_place(&other)),
             Err(refusal) => reply.refusal = self.refused(&refusal),
+        }
+        Ok(Response::new(reply))
+    }
+
+    async fn assign_directories(
+        &self,
+        request: Request<v1::AssignDirectoriesRequest>,
+    ) -> Result<Response<v1::AssignDirectoriesReply>, Status> {
+        let (claims, request) = (Claims::of(&request), request.into_inner());
+        let mut reply = v1::AssignDirectoriesReply::default();
+        match (claims.expect_broker(request.broker), directories(&request)) {
+            (Err(why), _) => reply.refusal = Some(refused(RefusalKind::InvalidRequest, why)),
+            (_, Err(problem)) => reply.refusal = Some(malformed(RefusalKind::InvalidRequest, &problem)),
+            (Ok(()), Ok(command)) => {
+                let command = Command::AssignDirectories(command);
+                let answer = self.ask(command, broker_itself(request.broker)).await;
+                reply.visible_at = answer.visible_at.0;
+                reply.refusal = answer.result.err().and_then(|refusal| self.refused(&refusal));
+            }
         }
         Ok(Response::new(reply))
     }

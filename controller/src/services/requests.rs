@@ -1,10 +1,10 @@
 //! What messages ask for, in the words of commands.
 
 use controller_core::command::{
-    Assignment, ConfigAlteration, ConfigOperation, ConfigWish, InSyncMember, InSyncProposal, MorePartitions,
-    NewTopic, TopicRef,
+    AssignDirectories, Assignment, ConfigAlteration, ConfigOperation, ConfigWish, InSyncMember,
+    InSyncProposal, MorePartitions, NewTopic, TopicRef,
 };
-use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
+use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, TopicId};
 use metadata::record::{ConfigResource, LeaderRecovery};
 use millrace_proto::convert::{self, Malformed};
 use millrace_proto::v1;
@@ -48,6 +48,21 @@ pub fn proposal(message: v1::PartitionProposal) -> Result<InSyncProposal, Malfor
         } else {
             LeaderRecovery::Recovered
         },
+    })
+}
+
+pub fn directories(message: &v1::AssignDirectoriesRequest) -> Result<AssignDirectories, Malformed> {
+    let replicas = message.replicas.iter().map(|replica| {
+        let partition = convert::partition(&replica.topic_id, replica.partition)?;
+        Ok((
+            partition,
+            DirectoryId(convert::id("directory", &replica.directory)?),
+        ))
+    });
+    Ok(AssignDirectories {
+        broker: BrokerId(message.broker),
+        epoch: BrokerEpoch(message.broker_epoch),
+        replicas: replicas.collect::<Result<_, Malformed>>()?,
     })
 }
 

@@ -2,6 +2,7 @@
 //!
 //! What its coming and going does to partitions is decided in [`crate::leaders`].
 
+pub mod assignment;
 pub mod fencing;
 pub mod heartbeat;
 pub mod producer_ids;

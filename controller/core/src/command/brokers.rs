@@ -1,6 +1,8 @@
 //! What brokers ask for themselves, and what they are told.
 
-use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset};
+use std::collections::BTreeMap;
+
+use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId};
 use metadata::record::{Endpoint, LevelRange};
 
 /// A broker process that wants to take part.
@@ -54,4 +56,15 @@ pub struct HeartbeatReply {
     pub is_fenced: bool,
     /// It may stop now.
     pub should_shut_down: bool,
+}
+
+/// In which of its log directories replicas of a broker lie.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AssignDirectories {
+    /// Whose.
+    pub broker: BrokerId,
+    /// Of which incarnation.
+    pub epoch: BrokerEpoch,
+    /// Where each lies.
+    pub replicas: BTreeMap<PartitionId, DirectoryId>,
 }

@@ -18,7 +18,7 @@ pub use access::{
     AclDeletion, AlterClientQuotas, AlterUserScramCredentials, CreateAcls, DeleteAcls, GivenAcl, GivenEntity,
     LimitWish, QuotaAlteration, QuotaOutcome, ScramOutcome, ScramUpsertion,
 };
-pub use brokers::{Heartbeat, HeartbeatReply, RegisterBroker};
+pub use brokers::{AssignDirectories, Heartbeat, HeartbeatReply, RegisterBroker};
 pub use configs::{AlterConfigs, ConfigAlteration, ConfigOperation, ConfigWish};
 pub use leaders::{
     AlterPartition, ElectLeaders, ElectionKind, ElectionOutcome, InSyncMember, InSyncProposal,
@@ -71,6 +71,8 @@ pub enum Command {
         /// To which incarnation.
         epoch: BrokerEpoch,
     },
+    /// Take note of where replicas lie (R3.81).
+    AssignDirectories(AssignDirectories),
     /// Give leadership back to preferred replicas (R3.72).
     ElectPreferredLeaders,
     /// Give topics more partitions (R2.30).

@@ -126,6 +126,7 @@ pub(super) fn stands_or_falls_together(command: &Command) -> bool {
         Command::ElectLeaders(ElectLeaders { partitions: None, .. })
             | Command::Heartbeat(_)
             | Command::AlterPartition(_)
+            | Command::AssignDirectories(_)
     )
 }
 

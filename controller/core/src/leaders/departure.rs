@@ -2,7 +2,7 @@
 //!
 //! Only partition changes: whoever calls adds the registration's own record, before or after.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, PartitionId};
 use metadata::image::{Image, Partition};
@@ -145,6 +145,32 @@ pub fn lose_directories(
     let partitions = image.lookup().assigned_to(broker).filter(lies_there);
     records.extend(changes(image, settings, movement, partitions));
     records
+}
+
+/// Replicas of a broker lie in other directories than was known. Where that one has failed meanwhile, they are lost with it
+/// (R3.81).
+#[must_use]
+pub fn relocate(
+    image: &Image,
+    settings: &Settings,
+    broker: BrokerId,
+    replicas: &BTreeMap<PartitionId, DirectoryId>,
+) -> Vec<Record> {
+    let online = image.brokers.get(&broker).map_or(&[][..], |it| &it.directories);
+    let moved = replicas.iter().filter(|(id, directory)| {
+        let known = image.partition(**id).and_then(|it| it.directory_on(broker));
+        known.is_some_and(|known| known != **directory)
+    });
+    let records = moved.flat_map(|(id, directory)| {
+        let movement = Movement {
+            leaving: Some(broker).filter(|_| !online.contains(directory)),
+            ..Movement::default()
+        };
+        each_change(image, settings, [*id].into_iter(), |change, _| {
+            change.moving(movement).moved_into(broker, *directory)
+        })
+    });
+    records.collect()
 }
 
 /// A record that changes a registration in place.

@@ -92,12 +92,18 @@ impl<'a> PartitionChange<'a> {
         self
     }
 
+    /// A replica lies in another directory, with all that it has.
+    #[must_use]
+    pub fn moved_into(mut self, broker: BrokerId, directory: DirectoryId) -> Self {
+        self.placed.push((broker, directory));
+        self
+    }
+
     /// A replica begins empty in another directory.
     #[must_use]
     pub fn emptied_into(mut self, broker: BrokerId, directory: DirectoryId) -> Self {
-        self.placed.push((broker, directory));
         self.emptied = Some(broker);
-        self
+        self.moved_into(broker, directory)
     }
 
     /// A reassignment begins, or gets another target (R3.61). `place` chooses the directory of a new replica.
@@ -241,7 +247,11 @@ impl<'a> PartitionChange<'a> {
         let Some(broker) = self.image.brokers.get(&id) else {
             return false;
         };
-        (arriving == Some(id) || broker.is_active()) && self.image.replica_is_online(self.before, id)
+        let moved = self.placed.iter().find(|(replica, _)| *replica == id);
+        let has_moved_online = moved.is_some_and(|(_, directory)| broker.directories.contains(directory));
+        let is_online =
+            self.image.replica_is_online(self.before, id) || (has_moved_online && self.emptied != Some(id));
+        (arriving == Some(id) || broker.is_active()) && is_online
     }
 
     fn is_valid(&self, id: BrokerId) -> bool {

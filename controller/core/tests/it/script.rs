@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use controller_core::command::{
-    AlterConfigs, AlterPartition, Assignment, Command, ConfigAlteration, ConfigOperation, ConfigWish,
-    CreatePartitions, CreateTopics, DeleteTopics, ElectLeaders, ElectionKind, InSyncMember, InSyncProposal,
-    MorePartitions, NewTopic, Reassign, Reassignment, Reply, TopicRef,
+    AlterConfigs, AlterPartition, AssignDirectories, Assignment, Command, ConfigAlteration, ConfigOperation,
+    ConfigWish, CreatePartitions, CreateTopics, DeleteTopics, ElectLeaders, ElectionKind, InSyncMember,
+    InSyncProposal, MorePartitions, NewTopic, Reassign, Reassignment, Reply, TopicRef,
 };
 use controller_core::driver::event::Effect;
 use controller_core::liveness::StreamEnd;
@@ -178,6 +178,7 @@ impl Player {
                 let epoch = self.world.processes[&broker].epoch;
                 self.ask(Command::AllocateProducerIds { broker, epoch })
             }
+            "moved" => self.moved(line),
             "grow" => self.grow(line),
             "configure" => self.configure(line),
             "reassign" => self.reassign(line),
@@ -529,6 +530,21 @@ impl Player {
             Some(partition) => state(partition),
             None => "there is none".to_owned(),
         }
+    }
+
+    /// `moved BROKER PARTITION to=DIRECTORY [epoch=N]`
+    fn moved(&mut self, line: &Line<'_>) -> Option<String> {
+        let broker = line.broker();
+        let given = line
+            .pairs
+            .get("epoch")
+            .map(|epoch| BrokerEpoch(epoch.parse().unwrap()));
+        let directory = DirectoryId(Uuid(line.pairs["to"].parse().unwrap()));
+        self.ask(Command::AssignDirectories(AssignDirectories {
+            broker,
+            epoch: given.unwrap_or(self.world.processes[&broker].epoch),
+            replicas: [(self.partition_id(line.words[1]), directory)].into(),
+        }))
     }
 
     /// The directories of partitions, in the order of their replicas.
