@@ -3,6 +3,7 @@
 //! A shell: it carries out. What must never be in it: a decision that the simulator should judge, anything of the
 //! controller, Kafka's bytes beyond the handlers, protobuf beyond `controllers` and `replication`.
 
+mod cleaner;
 mod clients;
 mod controllers;
 mod coordinator;
@@ -11,6 +12,7 @@ mod essential;
 mod handlers;
 pub mod log_level;
 mod metrics;
+mod mover;
 mod net;
 mod node;
 mod pause;

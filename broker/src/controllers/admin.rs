@@ -13,11 +13,11 @@ use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::{
     AllocateProducerIdsReply, AllocateProducerIdsRequest, AlterClientQuotasReply, AlterClientQuotasRequest,
     AlterConfigsReply, AlterConfigsRequest, AlterPartitionReply, AlterPartitionRequest,
-    AlterUserScramCredentialsReply, AlterUserScramCredentialsRequest, ChangeVoterReply, ChangeVoterRequest,
-    CreateAclsReply, CreateAclsRequest, CreatePartitionsReply, CreatePartitionsRequest, CreateTopicsReply,
-    CreateTopicsRequest, DeleteAclsReply, DeleteAclsRequest, DeleteTopicsReply, DeleteTopicsRequest,
-    ElectLeadersReply, ElectLeadersRequest, ReassignReply, ReassignRequest, Refusal, RefusalKind,
-    UnregisterBrokerReply, UnregisterBrokerRequest,
+    AlterUserScramCredentialsReply, AlterUserScramCredentialsRequest, AssignDirectoriesReply,
+    AssignDirectoriesRequest, ChangeVoterReply, ChangeVoterRequest, CreateAclsReply, CreateAclsRequest,
+    CreatePartitionsReply, CreatePartitionsRequest, CreateTopicsReply, CreateTopicsRequest, DeleteAclsReply,
+    DeleteAclsRequest, DeleteTopicsReply, DeleteTopicsRequest, ElectLeadersReply, ElectLeadersRequest,
+    ReassignReply, ReassignRequest, Refusal, RefusalKind, UnregisterBrokerReply, UnregisterBrokerRequest,
 };
 use tonic::transport::Channel;
 use tonic::{Response, Status};
@@ -104,6 +104,11 @@ command!(
 command!(ReassignRequest, ReassignReply, reassign);
 command!(UnregisterBrokerRequest, UnregisterBrokerReply, unregister_broker);
 command!(ChangeVoterRequest, ChangeVoterReply, change_voter);
+command!(
+    AssignDirectoriesRequest,
+    AssignDirectoriesReply,
+    assign_directories
+);
 command!(AlterPartitionRequest, AlterPartitionReply, alter_partition);
 command!(
     AllocateProducerIdsRequest,

@@ -51,7 +51,8 @@ use self::answer::{Answer, Begun, plain};
 use self::asked::Asked;
 use self::call::{Call, Client};
 use self::cluster::{
-    api_versions, describe_cluster, describe_log_dirs, describe_quorum, unregister_broker, voters,
+    alter_replica_log_dirs, api_versions, describe_cluster, describe_log_dirs, describe_quorum,
+    unregister_broker, voters,
 };
 use self::configs::{alter_configs, describe_configs, incremental_alter_configs, list_config_resources};
 use self::groups::{
@@ -99,6 +100,7 @@ const SERVED: &[(ApiKey, Way)] = &[
     (ApiKey::DeleteAcls, |asked| asked.later_unless(delete_acls::names_the_unknown, delete_acls::answer)),
     (ApiKey::DescribeConfigs, |asked| asked.later(describe_configs::answer)),
     (ApiKey::AlterConfigs, |asked| asked.later(alter_configs::answer)),
+    (ApiKey::AlterReplicaLogDirs, |asked| asked.later(alter_replica_log_dirs::answer)),
     (ApiKey::DescribeLogDirs, |asked| asked.later(describe_log_dirs::answer)),
     (ApiKey::SaslAuthenticate, |asked| asked.at_once(sasl_authenticate::answer)),
     (ApiKey::CreatePartitions, |asked| asked.later(create_partitions::answer)),

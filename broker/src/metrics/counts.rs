@@ -7,6 +7,7 @@ use std::sync::Arc;
 use host::Clock;
 use observe::{Counter, Denials, Metrics, Times, TurnedAway};
 
+use super::cleaner::CleanerCounts;
 use super::idle::Work;
 use super::requests::Requests;
 use super::traffic::Traffic;
@@ -30,6 +31,8 @@ pub struct BrokerMetrics {
     pub in_sync: InSyncCounts,
     /// How long it took to make a log durable.
     pub syncs: Arc<Times>,
+    /// The work of the log cleaner.
+    pub cleaner: CleanerCounts,
     /// Connections accepted so far.
     pub connections: Counter,
     /// Connections that were not let in.
@@ -67,6 +70,7 @@ impl BrokerMetrics {
         Arc::new(BrokerMetrics {
             turned_away: TurnedAway::new(&metrics, Arc::clone(&clock)),
             denials: Denials::new(&metrics, Arc::clone(&clock)),
+            cleaner: CleanerCounts::new(&metrics, &clock),
             clock,
             requests: Requests::new(&metrics),
             waiting: Waiting::new(&metrics),

@@ -190,7 +190,8 @@ fn of_dirs(node: &Node, gathered: &mut Gathered) {
         "Log directories that do not work any more.",
         node.dirs.failed().len() as f64,
     );
-    for (_, standing) in node.dirs.standings() {
+    let uncleanable = node.uncleanable.lock().clone();
+    for (dir, standing) in node.dirs.standings() {
         let path = standing.path.display().to_string();
         let mut gauge = |name: &str, help: &str, value: f64| {
             gathered.gauge_of(name, help, &[("logDirectory", &path)], value);
@@ -199,6 +200,17 @@ fn of_dirs(node: &Node, gathered: &mut Gathered) {
             "kafka_log_logmanager_logdirectoryoffline",
             "1 where the directory does not work any more.",
             f64::from(u8::from(standing.space.is_none())),
+        );
+        let here = || uncleanable.values().filter(|log| log.dir == dir);
+        gauge(
+            "kafka_log_logcleanermanager_uncleanable_partitions_count",
+            "Logs in the directory whose last cleaning failed.",
+            here().count() as f64,
+        );
+        gauge(
+            "kafka_log_logcleanermanager_uncleanable_bytes",
+            "What waits to be cleaned in them.",
+            here().map(|log| log.dirty_bytes).sum::<u64>() as f64,
         );
         let Some(space) = standing.space else { continue };
         gauge(

@@ -1,11 +1,12 @@
 //! What this broker counts, under the names that Kafka's operators chart, and what probes are told.
 //!
 //! ```text
-//!  counts (requests, traffic, waiting, idle, logins) ◄─ storage, net, handlers: an atomic addition on what they hold already
+//!  counts (requests, traffic, waiting, idle, logins, cleaner) ◄─ storage, net, handlers: an atomic addition on what they hold already
 //!  gauges, watched ─► the state of the node, found out when somebody looks
 //! ```
 //! Must not: be asked for a decision.
 
+mod cleaner;
 mod counts;
 mod gauges;
 mod idle;

@@ -41,8 +41,10 @@ use crate::net::admission::Counts;
 use crate::net::room::Room;
 use crate::quotas::Quotas;
 use crate::seam;
+use crate::storage::cleaning::Uncleanables;
 use crate::storage::dirs::{Dirs, Loading};
 use crate::storage::hosted::Partitions;
+use crate::storage::moves::Moves;
 
 /// Before the registration is answered.
 const NO_EPOCH: i64 = -1;
@@ -83,6 +85,10 @@ pub struct Node {
     pub dirs: Arc<Dirs>,
     /// The partitions with a replica here.
     pub partitions: Arc<Partitions>,
+    /// The logs that cannot be compacted.
+    pub uncleanable: Uncleanables,
+    /// The logs that are on their way to another directory.
+    pub moves: Moves,
     /// Fetch sessions.
     pub fetch_sessions: FetchSessions,
     /// Producer ids to hand out.
@@ -178,6 +184,8 @@ impl Node {
             controllers: parts.controllers,
             dirs: parts.dirs,
             partitions: Arc::default(),
+            uncleanable: Uncleanables::default(),
+            moves: Moves::default(),
             producer_ids,
             coordinators: parts.coordinators,
             creations: Creations::default(),

@@ -16,6 +16,8 @@ use crate::storage::shared::Doomed;
 
 /// How often recovery points and log starts are written (L-23).
 const RECOVERY_INTERVAL: Duration = Duration::from_secs(60);
+/// How often at most, while logs are cleaned one after the other.
+const RECOVERY_PAUSE: Duration = Duration::from_secs(1);
 /// When old segments are looked for the first time (3.7).
 const FIRST_RETENTION: Duration = Duration::from_secs(30);
 /// How often old segments are looked for while a disk is full.
@@ -37,10 +39,15 @@ pub async fn high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<Dirs>, interval: 
     }
 }
 
-/// Writes recovery points and log starts down until the node stops.
+/// Writes recovery points, log starts and the cleaner's offsets down until the node stops: regularly, and soon after they are due.
 pub async fn recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<Dirs>) {
     loop {
-        tokio::time::sleep(RECOVERY_INTERVAL).await;
+        tokio::time::sleep(RECOVERY_PAUSE).await;
+        let _ = tokio::time::timeout(
+            RECOVERY_INTERVAL - RECOVERY_PAUSE,
+            dirs.until_checkpoints_are_due(),
+        )
+        .await;
         let marks = marks(&lanes).await;
         written("recovery points", &dirs, move |dirs| dirs.write_recovery(&marks)).await;
     }

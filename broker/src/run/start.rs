@@ -19,13 +19,13 @@ use tracing::{error, warn};
 use super::{checkpoints, full_disks};
 use crate::controllers::follow::Following;
 use crate::controllers::session::{Life, Session, Told};
-use crate::essential;
 use crate::node::Node;
 use crate::replication::FetchOrder;
 use crate::storage::event::{Event, LaneHandle};
 use crate::storage::lane;
 use crate::storage::shared::{Doomed, Shared};
 use crate::storage::sync::SyncThreads;
+use crate::{cleaner, essential, mover};
 
 /// The most lanes. More threads than that wait for each other at the disk.
 const LANES_MAX: usize = 8;
@@ -125,6 +125,9 @@ pub fn housekeeping(
     vec![
         tokio::spawn(marks),
         tokio::spawn(recovery),
+        tokio::spawn(cleaner::run(Arc::clone(node), lanes.clone())),
+        tokio::spawn(mover::run(Arc::clone(node))),
+        tokio::spawn(mover::assigning::run(Arc::clone(node))),
         tokio::spawn(checkpoints::retention(
             lanes,
             Arc::clone(&dirs),

@@ -17,12 +17,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64};
+use std::sync::atomic::AtomicI64;
 
 use broker_core::names::Names;
 use broker_core::time::Moment;
 use host::Clock;
-use metadata::ids::DirectoryId;
+use metadata::ids::{DirectoryId, PartitionId};
 use parking_lot::Mutex;
 use partition_log::{DirOwner, LogDir, LogDirError, LogFault, LogHost, TopicPartition};
 use tokio::sync::Notify;
@@ -63,8 +63,11 @@ pub struct Dirs {
     /// By directory.
     rooms: Mutex<Vec<Room>>,
     another_refused: Notify,
-    /// A log was found where the controller does not look for it.
-    is_any_misplaced: AtomicBool,
+    /// Logs that may lie where the controller does not look for them.
+    misplaced: Mutex<BTreeMap<PartitionId, DirIndex>>,
+    another_misplaced: Notify,
+    /// Something happened that a start after a kill should know.
+    checkpoints_due: Notify,
     /// What a directory lacks to be marked clean.
     missing: Mutex<BTreeSet<(DirIndex, &'static str)>>,
     /// Of logs that were not closed in order.
@@ -122,7 +125,9 @@ impl Dirs {
             recovery_written_ms: AtomicI64::new(0),
             rooms: Mutex::new(vec![Room::default(); dirs.len()]),
             missing: Mutex::default(),
-            is_any_misplaced: AtomicBool::new(false),
+            misplaced: Mutex::default(),
+            another_misplaced: Notify::new(),
+            checkpoints_due: Notify::new(),
             dirs,
             placed: Mutex::new(placed),
             moving: Mutex::new(moving),
@@ -142,6 +147,16 @@ impl Dirs {
     /// The id of one.
     pub fn id(&self, dir: DirIndex) -> DirectoryId {
         self.dirs[dir.0].id
+    }
+
+    /// Where one is.
+    pub fn path(&self, dir: DirIndex) -> &Path {
+        &self.dirs[dir.0].path
+    }
+
+    /// The one that is called so in `log.dirs`.
+    pub fn at(&self, path: &Path) -> Option<DirIndex> {
+        self.dirs.iter().position(|dir| dir.path == path).map(DirIndex)
     }
 
     /// Every directory as it is now. Asks the disks.

@@ -15,8 +15,10 @@ use partition_log::{LogFault, SyncJob, Synced};
 use tokio::sync::oneshot;
 use wire::batch::Batch;
 
+use super::cleaning::{CleaningStep, Dirts};
 use super::dirs::{DirIndex, Marks};
 use super::follower::FetchedPart;
+use super::moves::LastStep;
 use super::ticket::Ticket;
 
 /// Something for a lane to do.
@@ -78,6 +80,12 @@ pub enum Event {
     DirectoryFailed(DirIndex),
     /// Old segments may go (L-30 to L-33), and producers that are silent (T-9).
     Retain,
+    /// How much is there to clean?
+    Dirt(oneshot::Sender<Dirts>),
+    /// The cleaner works on this partition.
+    Clean(PartitionId, CleaningStep),
+    /// Its log has a copy in another directory that has caught up.
+    Move(PartitionId, Box<LastStep>),
     /// Close every log and end.
     Close(oneshot::Sender<Vec<Marks>>),
 }

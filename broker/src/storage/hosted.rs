@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
 use broker_core::replica::{Assignment, Replica, Serving, View};
@@ -29,8 +29,8 @@ pub struct Hosted {
     pub lane: LaneHandle,
     /// Its log, to be read.
     pub log: ReadView,
-    /// Where it lies.
-    pub dir: DirIndex,
+    /// Where it lies; see [`Hosted::dir`].
+    pub(super) dir: AtomicUsize,
     /// Its role, published by the lane.
     pub seen: ArcSwap<Seen>,
     /// Fetches that wait here.
@@ -39,6 +39,17 @@ pub struct Hosted {
     pub traffic: Arc<TopicTraffic>,
     /// While this broker follows: how many committed records of the leader were missing here after the last fetch.
     pub lag: AtomicU64,
+}
+
+impl Hosted {
+    /// Where its log lies.
+    pub fn dir(&self) -> DirIndex {
+        DirIndex(self.dir.load(Ordering::Acquire))
+    }
+
+    pub(super) fn lies_in(&self, dir: DirIndex) {
+        self.dir.store(dir.0, Ordering::Release);
+    }
 }
 
 /// What readers see of a replica. Bounds of the log are not taken from here: [`ReadView::bounds`] is newer.

@@ -164,6 +164,14 @@ impl Lane {
                 self.each(|owned, shared, waits| owned.directory_failed(dir, shared, waits));
             }
             Event::Retain => self.each(Owned::retain),
+            Event::Dirt(reply) => {
+                let shared = &self.shared;
+                let owned = self.owned.iter_mut();
+                let dirts = owned.filter_map(|(id, owned)| Some((*id, owned.dirt(shared)?)));
+                let _ = reply.send(dirts.collect());
+            }
+            Event::Clean(partition, step) => self.with(partition, |o, s, w| o.clean(s, w, step)),
+            Event::Move(partition, step) => self.with(partition, |o, s, w| o.moved(s, w, *step)),
             Event::Close(reply) => {
                 self.sync_and_answer();
                 let owned = self.owned.drain().map(|(_, owned)| owned);

@@ -7,18 +7,20 @@
 //!           ├─ hosted ── a partition as everybody but its lane sees it
 //!           └─ sync ──── threads that make logs durable
 //!               └─ event ── what a lane is asked, and the way to it
-//!                   ├─ ticket, follower, told ── those who wait for an answer
+//!                   ├─ ticket, follower, told, cleaning, moves ── those who wait for an answer
 //!                   └─ dirs ── log directories: where each log lies, checkpoints, failures
 //! ```
 //!
 //! Imports run down only. Must not: know a request or a socket.
 
+pub mod cleaning;
 mod closing;
 pub mod dirs;
 pub mod event;
 pub mod follower;
 pub mod hosted;
 pub mod lane;
+pub mod moves;
 mod owned;
 pub mod recovery;
 mod settings;

@@ -4,8 +4,10 @@
 //! be named by anyone but its lane.
 
 mod appending;
+mod cleaning;
 mod following;
 mod lifetime;
+mod moving;
 mod retention;
 mod role;
 mod syncing;

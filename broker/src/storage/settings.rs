@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use metadata::config::{CleanupPolicy, Compression, TimestampType, TopicSettings};
-use partition_log::{CleanupPolicy as LogCleanup, LogConfig, StoredCompression, TimestampKind};
+use partition_log::{CleanupPolicy as LogCleanup, Compaction, LogConfig, StoredCompression, TimestampKind};
 
 /// The configuration of a topic's logs, where idle producers are forgotten after `producer_expiration`.
 pub fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogConfig {
@@ -24,6 +24,13 @@ pub fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogCo
         timestamp_after_max_ms: millis(topic.timestamp_after_max),
         compression: compression(topic.compression),
         cleanup: cleanup(topic.cleanup),
+        compaction: Compaction {
+            dirty_ppm_min: topic.dirty_ppm_min,
+            lag_min_ms: millis(topic.compaction_lag_min),
+            lag_max_ms: topic.compaction_lag_max.map(millis),
+            tombstone_retention_ms: millis(topic.tombstone_retention),
+        },
+        file_delete_delay: topic.file_delete_delay,
         flush_messages: topic.flush_records.unwrap_or(u64::MAX),
         flush_interval: topic.flush_interval,
         retention_ms: topic.retention.map(millis),

@@ -35,9 +35,6 @@ pub enum Doomed {
     Files(Vec<PathBuf>),
 }
 
-/// How long they stay, for those who still read them.
-const DOOMED_KEPT: Duration = Duration::from_secs(60);
-
 /// What all lanes share.
 pub struct Shared {
     /// This broker.
@@ -82,10 +79,10 @@ impl Shared {
         WaiterId(self.next_waiter.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Has files removed when nobody reads them any more.
-    pub fn remove_later(&self, doomed: Doomed) {
+    /// Has files removed after `delay` (`file.delete.delay.ms`).
+    pub fn remove_later(&self, delay: Duration, doomed: Doomed) {
         // Whoever removes them lives as long as the node.
-        let _ = self.doomed.send((DOOMED_KEPT, doomed));
+        let _ = self.doomed.send((delay, doomed));
     }
 
     /// What holds for a topic on this broker.

@@ -425,6 +425,13 @@ impl Admin for FakeController {
         }))
     }
 
+    async fn assign_directories(
+        &self,
+        _: Request<v1::AssignDirectoriesRequest>,
+    ) -> Result<Response<v1::AssignDirectoriesReply>, Status> {
+        Err(Status::unimplemented("no test asks for it"))
+    }
+
     async fn create_partitions(
         &self,
         _: Request<v1::CreatePartitionsRequest>,

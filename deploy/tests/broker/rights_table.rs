@@ -9,6 +9,9 @@ use metadata::access::Operation::{
 };
 use metadata::access::ResourceType::{Cluster, Group, Topic, TransactionalId};
 use metadata::access::{Acl, Operation, PatternType, Permission, ResourceType};
+use wire::messages::alter_replica_log_dirs::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
 use wire::messages::create_acls::AclCreation;
 use wire::messages::create_partitions::CreatePartitionsTopic;
 use wire::messages::create_topics::CreatableTopic;
@@ -298,6 +301,15 @@ pub const ROWS: &[Row] = &[
         &[on_cluster(DescribeConfigs)],
         |peer, _| say(peer, 1, &ListConfigResourcesRequest::default()),
     ),
+    row(ApiKey::AlterReplicaLogDirs, &[on_cluster(Alter)], |peer, at| {
+        let topics = vec![AlterReplicaLogDirTopic {
+            name: at.topic.to_owned(),
+            partitions: vec![0],
+        }];
+        let path = "/no/such/directory".to_owned();
+        let dirs = vec![AlterReplicaLogDir { path, topics }];
+        say(peer, 2, &AlterReplicaLogDirsRequest { dirs })
+    }),
     row(ApiKey::DescribeLogDirs, &[on_cluster(Describe)], |peer, _| {
         say(peer, 4, &DescribeLogDirsRequest::default())
     }),

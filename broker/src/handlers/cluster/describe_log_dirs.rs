@@ -14,8 +14,10 @@ use wire::messages::describe_log_dirs::{
 
 use crate::errors;
 use crate::handlers::call::{Call, Refusable};
+use crate::storage::cleaning::Uncleanables;
 use crate::storage::dirs::{DirIndex, Standing};
 use crate::storage::hosted::Hosted;
+use crate::storage::moves::Move;
 
 /// The partitions asked for; nothing is all of them.
 type Asked = Option<BTreeMap<String, BTreeSet<i32>>>;
@@ -32,6 +34,7 @@ pub async fn answer(call: Call, request: DescribeLogDirsRequest) -> DescribeLogD
     };
     let asked = asked(&request);
     let mut by_dir: BTreeMap<DirIndex, BTreeMap<String, Vec<DescribeLogDirsPartition>>> = BTreeMap::new();
+    let moves = call.node.moves.all();
     for hosted in call.node.partitions.all() {
         let (topic, partition) = (&hosted.name.topic, hosted.name.partition);
         let is_asked = |asked: &BTreeMap<String, BTreeSet<i32>>| {
@@ -40,8 +43,17 @@ pub async fn answer(call: Call, request: DescribeLogDirsRequest) -> DescribeLogD
                 .is_some_and(|partitions| partitions.contains(&partition))
         };
         if asked.as_ref().is_none_or(is_asked) {
-            let topics = by_dir.entry(hosted.dir).or_default();
-            topics.entry(topic.clone()).or_default().push(described(&hosted));
+            let dir = hosted.dir();
+            let wish = moves.get(&hosted.id).filter(|wish| wish.to != dir);
+            let logs = [(dir, described(&hosted, &call.node.uncleanable))].into_iter();
+            for (dir, log) in logs.chain(wish.map(|wish| (wish.to, future(&hosted, wish)))) {
+                by_dir
+                    .entry(dir)
+                    .or_default()
+                    .entry(topic.clone())
+                    .or_default()
+                    .push(log);
+            }
         }
     }
     let results = standings
@@ -68,13 +80,24 @@ fn asked(request: &DescribeLogDirsRequest) -> Asked {
     Some(asked)
 }
 
-fn described(hosted: &Hosted) -> DescribeLogDirsPartition {
+fn described(hosted: &Hosted, uncleanable: &Uncleanables) -> DescribeLogDirsPartition {
     let bounds = hosted.log.bounds();
     DescribeLogDirsPartition {
         partition_index: hosted.name.partition,
         partition_size: i64::try_from(hosted.log.size_bytes()).unwrap_or(i64::MAX),
         offset_lag: (bounds.high_watermark.0 - bounds.log_end.0).max(0),
         is_future_key: false,
+        uncleanable: uncleanable.lock().get(&hosted.id).map(|log| log.why.to_string()),
+    }
+}
+
+fn future(hosted: &Hosted, wish: &Move) -> DescribeLogDirsPartition {
+    DescribeLogDirsPartition {
+        partition_index: hosted.name.partition,
+        partition_size: i64::try_from(wish.progress.size_bytes).unwrap_or(i64::MAX),
+        offset_lag: (hosted.log.bounds().log_end.0 - wish.progress.upto.0).max(0),
+        is_future_key: true,
+        uncleanable: None,
     }
 }
 

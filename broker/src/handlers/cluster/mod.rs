@@ -1,5 +1,6 @@
 //! The cluster as a whole: what is served, its brokers, controllers and disks.
 
+pub mod alter_replica_log_dirs;
 pub mod api_versions;
 pub mod describe_cluster;
 pub mod describe_log_dirs;

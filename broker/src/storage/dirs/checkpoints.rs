@@ -113,6 +113,16 @@ impl Dirs {
         log_dir.lower_recovery_point(partition, to)
     }
 
+    /// A log was cleaned or moved: that work is done again after a kill, unless the checkpoints tell of it.
+    pub fn checkpoints_are_due(&self) {
+        self.checkpoints_due.notify_one();
+    }
+
+    /// Waits for that.
+    pub async fn until_checkpoints_are_due(&self) {
+        self.checkpoints_due.notified().await;
+    }
+
     /// Writes the watermarks down.
     ///
     /// # Errors
@@ -127,7 +137,7 @@ impl Dirs {
         )
     }
 
-    /// Writes recovery points and log starts down.
+    /// Writes down recovery points, log starts, and how far logs are compacted.
     ///
     /// # Errors
     /// Faults of the disk.
@@ -146,7 +156,14 @@ impl Dirs {
             LogDir::log_start,
             LogDir::write_log_starts,
         );
-        points.and(starts)
+        let cleaned = self.each(
+            "the cleaner's offsets",
+            marks,
+            |mark| mark.cleaned_upto,
+            LogDir::cleaned_upto,
+            LogDir::write_cleaned,
+        );
+        points.and(starts).and(cleaned)
     }
 
     /// Writes the checkpoints again as they were found, where a directory was not left in order: a sync of theirs may have
@@ -234,9 +251,9 @@ impl Dirs {
     pub fn mark_clean(&self, stop: &CleanStop, loading: Loading) -> Result<(), LogFault> {
         let (failed, missing) = (self.failed(), self.missing.lock().clone());
         let unopened = self.unopened();
-        let mark = match self.is_any_misplaced.load(Ordering::Relaxed) {
-            true => CleanShutdown::default(),
-            false => seam::clean_stop_to_log(stop),
+        let mark = match self.misplaced.lock().is_empty() {
+            true => seam::clean_stop_to_log(stop),
+            false => CleanShutdown::default(),
         };
         let mut all = Ok(());
         for (index, dir) in self.dirs.iter().enumerate() {

@@ -3,16 +3,14 @@
 //! Must not: keep a log. Lanes do, each its own.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
 
 use broker_core::names::{self, Lies, Names};
-use metadata::ids::{DirectoryId, TopicId};
+use metadata::ids::{DirectoryId, PartitionId, PartitionIndex, TopicId};
 use partition_log::{Log, LogConfig, LogDir, LogFault, Offset, OpenReport, TopicPartition};
 use tracing::{debug, warn};
 
 use super::Dirs;
 use super::directory::DirIndex;
-use super::place::Place;
 use crate::seam;
 
 impl Dirs {
@@ -77,7 +75,10 @@ impl Dirs {
                         Err(fault) if fault.passes() => {}
                         lowered => lowered?,
                     }
-                    self.placed_well(partition, dir, assigned);
+                    let index = PartitionIndex(partition.partition);
+                    if !self.placed_well(PartitionId { topic, index }, dir, assigned) {
+                        self.tell_misplaced(partition, dir, assigned);
+                    }
                     return Ok((log, dir, report));
                 }
                 Lies::Bare => {
@@ -118,7 +119,7 @@ impl Dirs {
         Ok((log, dir, OpenReport::default()))
     }
 
-    fn offline(&self, dir: DirIndex) -> LogFault {
+    pub(super) fn offline(&self, dir: DirIndex) -> LogFault {
         LogFault::Io {
             doing: "use",
             path: self.dirs[dir.0].path.clone(),
@@ -135,17 +136,6 @@ impl Dirs {
                 "a damaged tail was cut off");
         } else if 0 < report.scanned_bytes {
             debug!(%partition, scanned_bytes = report.scanned_bytes, "log recovered");
-        }
-    }
-
-    /// Looks whether a log lies where the controller thinks, and says it where it does not.
-    fn placed_well(&self, partition: &TopicPartition, dir: DirIndex, assigned: DirectoryId) {
-        let known = self.dirs.iter().find(|dir| dir.id == assigned);
-        let path = known.map(|dir| dir.path.as_path());
-        let place = Place::of(self.id(dir), assigned, path, self.count());
-        place.tell(partition, &self.dirs[dir.0].path);
-        if place != Place::Assigned {
-            self.is_any_misplaced.store(true, Ordering::Relaxed);
         }
     }
 
@@ -183,6 +173,17 @@ impl Dirs {
     /// Whether the name is this topic's: no later topic has taken it.
     pub fn has_name(&self, partition: &TopicPartition, topic: TopicId) -> bool {
         self.owners.lock().has(partition, topic)
+    }
+
+    /// Does something to the files of a log if the name is this topic's; no later topic takes it meanwhile.
+    pub fn while_named<T>(
+        &self,
+        partition: &TopicPartition,
+        topic: TopicId,
+        act: impl FnOnce() -> T,
+    ) -> Option<T> {
+        let owners = self.owners.lock();
+        owners.has(partition, topic).then(act)
     }
 
     /// Sets aside what the cluster does not know here (L-22).

@@ -19,6 +19,8 @@ pub struct Marks {
     pub log_start: Offset,
     /// Everything before is committed.
     pub high_watermark: Offset,
+    /// Everything before is compacted.
+    pub cleaned_upto: Offset,
     /// How often logs had been cut when this was noted.
     pub cuts: u64,
 }

@@ -1,9 +1,11 @@
-//! Logs that Apache Kafka was moving from one log directory to another, `<topic>-<partition>.<id>-future` (L-1).
+//! Copies of logs that move from one log directory to another, `<topic>-<partition>.<id>-future` (L-1).
 //!
-//! Nothing is moved here. A log that is there stays, and its copy too; where there is none any more, the copy is the log. Must not:
-//! give a topic another one's records.
+//! A start serves the log where there is one; where there is none any more, a copy that says whose it is becomes the log. Must
+//! not: give a topic another one's records.
 
-use metadata::ids::{DirectoryId, TopicId};
+use std::path::PathBuf;
+
+use metadata::ids::{DirectoryId, PartitionId, TopicId};
 use partition_log::{Glance, LogFault, PartitionDir, TopicPartition};
 use tracing::{info, warn};
 
@@ -12,6 +14,49 @@ use super::directory::DirIndex;
 use crate::seam;
 
 impl Dirs {
+    /// Makes the directory of a copy.
+    ///
+    /// # Errors
+    /// Faults of the disk.
+    pub fn begin_copy(&self, partition: &TopicPartition, to: DirIndex) -> Result<PartitionDir, LogFault> {
+        self.dirs[to.0].log_dir.lock().begin_copy(partition)
+    }
+
+    /// A whole copy becomes the log. Returns what is left in `from`, for [`Dirs::remove`].
+    ///
+    /// # Errors
+    /// Faults of either disk; the log lies where it did.
+    pub fn exchange(
+        &self,
+        id: PartitionId,
+        from: DirIndex,
+        to: DirIndex,
+        copy: &PartitionDir,
+    ) -> Result<PathBuf, LogFault> {
+        let owners = self.owners.lock();
+        if self.has_failed(to) || !owners.has(&copy.partition, id.topic) {
+            return Err(self.offline(to));
+        }
+        // Two directories are locked only here, behind the names.
+        let (mut here, mut there) = (self.dirs[from.0].log_dir.lock(), self.dirs[to.0].log_dir.lock());
+        self.cuts.lock().void_marks(&copy.partition);
+        let left = here.hand_over(&mut there, copy)?;
+        drop((here, there));
+        self.placed.lock().insert(copy.partition.clone(), to);
+        self.lies_elsewhere(id, to);
+        Ok(left)
+    }
+
+    /// The copies that the start found, with the topics that they say to be of.
+    pub fn unfinished_moves(&self) -> Vec<(DirIndex, PartitionDir, Option<TopicId>)> {
+        let copies: Vec<_> = self.moving.lock().values().flatten().cloned().collect();
+        let with_topic = |(dir, copy): (DirIndex, PartitionDir)| {
+            let topic = Glance::at(&self.host, &copy.path).topic.map(seam::topic_to_core);
+            (dir, copy, topic)
+        };
+        copies.into_iter().map(with_topic).collect()
+    }
+
     /// Makes a copy the log of a partition that has none.
     pub(super) fn take_over_copy(
         &self,
@@ -19,19 +64,16 @@ impl Dirs {
         topic: TopicId,
         assigned: DirectoryId,
     ) -> Result<(), LogFault> {
-        let copies = self.copies_of(partition, topic);
         if self.placed.lock().contains_key(partition) {
-            for (_, copy) in copies {
-                warn!(%partition, copy = %copy.path.display(),
-                    "a copy of this log that was being moved is not served, and goes with the topic. Remove it if its room is \
-                    needed");
-            }
             return Ok(());
         }
-        let best = copies.into_iter().max_by_key(|(dir, copy)| {
-            let log_end = Glance::at(&self.host, &copy.path).log_end;
-            (log_end, self.id(*dir) == assigned)
-        });
+        let best = self
+            .copies_of(partition, topic)
+            .into_iter()
+            .max_by_key(|(dir, copy)| {
+                let log_end = Glance::at(&self.host, &copy.path).log_end;
+                (log_end, self.id(*dir) == assigned)
+            });
         let Some((dir, copy)) = best.filter(|(dir, _)| !self.has_failed(*dir)) else {
             return Ok(());
         };

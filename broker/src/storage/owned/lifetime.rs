@@ -63,7 +63,7 @@ impl Owned {
             name,
             lane: lane.clone(),
             log: log.view(),
-            dir,
+            dir: dir.0.into(),
             seen: ArcSwap::from_pointee(Seen::of(&replica, None)),
             waits: WaitingFetches::default(),
             traffic,
@@ -72,7 +72,10 @@ impl Owned {
         if shared.partitions.insert(Arc::clone(&hosted)) {
             info!(partition = %hosted.name, "the log is open now: its partition is served here again");
         }
-        let noted = shared.dirs.written_recovery_point(&hosted.name, dir);
+        let noted = shared
+            .dirs
+            .written_recovery_point(&hosted.name, dir)
+            .max(log.cleaned_upto());
         let mut owned = Owned {
             replica,
             log,
@@ -103,11 +106,12 @@ impl Owned {
         let ended = std::mem::replace(&mut self.replica, offline);
         let effects = ended.removed();
         self.carry_out(shared, waits, effects);
+        let delay = self.log.config().file_delete_delay;
         drop(self.log);
         match shared.dirs.delete(&self.hosted.name, self.hosted.id.topic) {
             Ok(Some((dir, path))) => {
                 info!(partition = %self.hosted.name, "log deleted");
-                shared.remove_later(Doomed::Partition(dir, path));
+                shared.remove_later(delay, Doomed::Partition(dir, path));
             }
             Ok(None) => {}
             Err(fault) => shared
@@ -193,7 +197,7 @@ fn unopened(
 }
 
 /// The directory that the image assigns to this replica.
-fn directory_of(assignment: &Assignment) -> DirectoryId {
+pub(super) fn directory_of(assignment: &Assignment) -> DirectoryId {
     let directory = assignment.state.directory_on(assignment.me);
     directory.unwrap_or(DirectoryId::UNASSIGNED)
 }

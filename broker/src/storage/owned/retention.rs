@@ -69,7 +69,7 @@ impl Owned {
                 info!(partition = %self.hosted.name, segments = deleted.len(), log_start = self.log.log_start().0,
                     "old segments go");
                 let paths = deleted.into_iter().flat_map(|segment| segment.paths).collect();
-                shared.remove_later(Doomed::Files(paths));
+                shared.remove_later(self.log.config().file_delete_delay, Doomed::Files(paths));
             }
             Err(fault) => self.faulted(shared, waits, "old segments cannot be deleted", &fault),
         }

@@ -12,6 +12,7 @@ use super::super::dirs::DirIndex;
 use super::super::shared::Shared;
 use super::super::told::Waits;
 use super::Owned;
+use super::lifetime::directory_of;
 
 /// A log without traffic for so long gives its files back.
 const IDLE_AFTER: Duration = Duration::from_secs(30);
@@ -27,6 +28,10 @@ impl Owned {
             self.give_up_answers(shared, waits);
         }
         self.log.configure(shared.log_config(image, assignment.partition));
+        // What the controller was told of an earlier move may come late.
+        shared
+            .dirs
+            .placed_well(self.hosted.id, self.dir, directory_of(&assignment));
         let effects = self.replica.assigned(assignment, shared.now());
         self.carry_out(shared, waits, effects);
         self.publish_role();

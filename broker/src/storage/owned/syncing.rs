@@ -219,6 +219,7 @@ impl Owned {
             recovery_point: self.log.recovery_point(),
             log_start: self.log.log_start(),
             high_watermark: self.log.bounds().high_watermark,
+            cleaned_upto: self.log.cleaned_upto(),
             cuts,
         })
     }

@@ -186,7 +186,7 @@ fn a_partition_whose_log_cannot_be_opened_is_known_as_one() {
     let found = |image: &Image| {
         let state = &image.topics[&ORDERS.topic].partitions[&ORDERS.index];
         let found = follower.partitions.find(ORDERS, state, BrokerId(1));
-        found.map(|hosted| hosted.dir)
+        found.map(|hosted| hosted.dir())
     };
     assert_eq!(found(&led_by_me()), Err(NotHere::Unopened));
     assert_eq!(found(&image("1")), Err(NotHere::Unknown), "broker 2 leads");

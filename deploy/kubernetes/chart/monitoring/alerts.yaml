@@ -61,6 +61,12 @@ alerts:
     severity: warning
     summary: Less than 15 % of the volume of POD are free.
     command: exec POD -- millrace status
+  - name: LogUncleanable
+    when: sum by (pod) (kafka_log_logcleanermanager_uncleanable_partitions_count{OURS}) > 0
+    for: 15m
+    severity: warning
+    summary: A compacted log of POD cannot be cleaned, and grows.
+    command: exec POD -- millrace status --check
   - name: ControllerDiskFull
     when: millrace_controller_metadata_disk_state{OURS} > 0
     for: 1m

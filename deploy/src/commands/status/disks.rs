@@ -1,4 +1,4 @@
-//! The brokers' log directories, by DescribeLogDirs: which of them have no room left, and which do not work.
+//! The brokers' log directories, by DescribeLogDirs: which have no room left or do not work, and which logs are not cleaned.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -37,9 +37,22 @@ pub struct LogDirView {
     pub usable_bytes: Option<u64>,
     /// The size of its disk, in bytes, where that is told.
     pub total_bytes: Option<u64>,
+    /// The logs there that cannot be compacted.
+    pub uncleanable: Vec<Uncleanable>,
     /// Whose logs lie there and can be used.
     #[serde(skip)]
     pub logs: BTreeSet<(String, i32)>,
+}
+
+/// A log whose last cleaning failed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Uncleanable {
+    /// Its topic.
+    pub topic: String,
+    /// Its number.
+    pub partition: i32,
+    /// What went wrong, and what helps.
+    pub why: String,
 }
 
 impl LogDirView {
@@ -50,6 +63,22 @@ impl LogDirView {
             (None, Some(usable), Some(total)) => format!("{} of {}", sized(usable), sized(total)),
             _ => "-".to_owned(),
         }
+    }
+
+    /// What is wrong with its logs, one line each.
+    pub fn troubles_of_logs(&self) -> impl Iterator<Item = String> {
+        self.uncleanable.iter().map(
+            |Uncleanable {
+                 topic,
+                 partition,
+                 why,
+             }| {
+                format!(
+                    "broker {}: {topic}-{partition} is uncleanable: {why}",
+                    self.broker
+                )
+            },
+        )
     }
 
     /// What is wrong with it.
@@ -134,8 +163,18 @@ fn view(broker: i32, dir: &DescribeLogDirsResult) -> LogDirView {
         let partitions = topic.partitions.iter().filter(|one| !one.is_future_key);
         partitions.map(|one| (topic.name.clone(), one.partition_index))
     });
+    let uncleanable = dir.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().filter_map(|one| {
+            Some(Uncleanable {
+                topic: topic.name.clone(),
+                partition: one.partition_index,
+                why: one.uncleanable.clone()?,
+            })
+        })
+    });
     LogDirView {
         broker,
+        uncleanable: uncleanable.collect(),
         path: dir.log_dir.clone(),
         offline: dir.error_code.is_error().then(|| dir.error_code.to_string()),
         // Versions before 4 do not tell, and say -1.
@@ -156,6 +195,7 @@ mod tests {
             offline: None,
             usable_bytes: Some(usable_bytes),
             total_bytes: Some(total_bytes),
+            uncleanable: Vec::new(),
             logs: BTreeSet::new(),
         }
     }

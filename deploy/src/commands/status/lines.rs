@@ -20,10 +20,12 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     lines.extend(broker_lines(view.brokers.as_deref(), &view.log_dirs));
     lines.push(String::new());
     lines.extend(partition_lines(view.partitions.as_ref()));
-    if !view.unserved.is_empty() {
+    let mut of_logs: Vec<String> = view.unserved.iter().map(|one| one.trouble()).collect();
+    of_logs.extend(view.log_dirs.iter().flat_map(LogDirView::troubles_of_logs));
+    if !of_logs.is_empty() {
         lines.push(String::new());
     }
-    lines.extend(view.unserved.iter().map(|one| format!("  {}", one.trouble())));
+    lines.extend(indented(&of_logs));
     lines.extend(certificate_lines(&view.certificates));
     if !view.unknown.is_empty() {
         lines.push(String::new());

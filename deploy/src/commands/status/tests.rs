@@ -167,6 +167,7 @@ fn a_controller_in_quarantine_is_trouble_and_named_with_the_reason() {
 #[test]
 fn of_several_directories_the_one_with_least_room_is_shown() {
     let dir = |path: &str, usable_bytes| LogDirView {
+        uncleanable: Vec::new(),
         broker: 1,
         path: path.to_owned(),
         offline: None,

@@ -127,6 +127,7 @@ mod tests {
 
     fn dir(broker: i32, partitions: &[i32]) -> LogDirView {
         LogDirView {
+            uncleanable: Vec::new(),
             broker,
             path: "/data".to_owned(),
             offline: None,

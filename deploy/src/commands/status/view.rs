@@ -65,6 +65,7 @@ impl StatusView {
             many => Some(format!("brokers {} are fenced", numbers(many))),
         });
         found.extend(self.log_dirs.iter().filter_map(LogDirView::trouble));
+        found.extend(self.log_dirs.iter().flat_map(LogDirView::troubles_of_logs));
         found.extend(self.unserved.iter().map(Unserved::trouble));
         found.extend(self.certificates.iter().filter_map(CertificateView::trouble));
         let Some(partitions) = &self.partitions else {

@@ -21,6 +21,18 @@ impl Decimal {
     // Java's numbers end near 1.8E308 and lose what is below 1E-323.
     const EXPONENTS: std::ops::RangeInclusive<i32> = -330..=309;
 
+    /// The whole part of this number times 10 to the `places`; 0 for less, and the largest there is for more.
+    pub fn scaled(&self, places: i32) -> u64 {
+        let whole = usize::try_from(self.exponent + places).unwrap_or(0);
+        let digits = self.digits.bytes().chain(std::iter::repeat(b'0')).take(whole);
+        match self.sign {
+            Sign::Minus => 0,
+            Sign::Plus => digits.fold(0, |sum: u64, digit| {
+                sum.saturating_mul(10).saturating_add(u64::from(digit - b'0'))
+            }),
+        }
+    }
+
     /// The number that is written: an optional sign, digits with at most one point, and an optional exponent.
     pub fn parse(text: &str) -> Option<Self> {
         let (sign, unsigned) = match text.strip_prefix('-') {

@@ -10,6 +10,7 @@
 mod broker;
 mod by_address;
 mod catalogue;
+mod cleaner;
 mod client;
 mod controller;
 mod decimal;
@@ -40,6 +41,7 @@ pub use by_address::connections_by_address;
 pub use catalogue::{
     Actors, Catalogue, Key, Scope, State, Update, WITHOUT_EFFECT, catalogue, environment_name,
 };
+pub use cleaner::CleanerSettings;
 pub use client::ClientSettings;
 pub use controller::{ControllerSettings, ElectionTimeout, SnapshotSettings};
 pub use decimal::Decimal;

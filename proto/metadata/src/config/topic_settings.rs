@@ -53,8 +53,10 @@ pub struct TopicSettings {
     pub tombstone_retention: Duration,
     /// `min.compaction.lag.ms`.
     pub compaction_lag_min: Duration,
-    /// `max.compaction.lag.ms`.
-    pub compaction_lag_max: Duration,
+    /// `max.compaction.lag.ms`; `None` is for ever.
+    pub compaction_lag_max: Option<Duration>,
+    /// `min.cleanable.dirty.ratio`, in millionths.
+    pub dirty_ppm_min: u32,
 }
 
 /// How batches are stored.
@@ -131,7 +133,8 @@ impl TopicSettings {
             file_delete_delay: read.millis("file.delete.delay.ms"),
             tombstone_retention: read.millis("delete.retention.ms"),
             compaction_lag_min: read.millis("min.compaction.lag.ms"),
-            compaction_lag_max: read.millis("max.compaction.lag.ms"),
+            compaction_lag_max: read.limit("max.compaction.lag.ms").map(Duration::from_millis),
+            dirty_ppm_min: read.millionths("min.cleanable.dirty.ratio"),
         }
     }
 }
@@ -166,6 +169,13 @@ impl Reader<'_> {
     fn limit(&self, name: &str) -> Option<u64> {
         let number = self.integer(name);
         u64::try_from(number).ok().filter(|_| number != i64::MAX)
+    }
+
+    fn millionths(&self, name: &str) -> u32 {
+        let Value::Double(ratio) = self.value(name) else {
+            panic!("the key is a number: {name}")
+        };
+        u32::try_from(ratio.scaled(6)).unwrap_or(u32::MAX)
     }
 
     fn truth(&self, name: &str) -> bool {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::broker;
 use crate::config::{
-    CleanupPolicy, Compression, Layers, NodeConfig, NodeId, Role, Scope, State, TimestampType,
-    TopicConfigRefusal, TopicSettings, catalogue, validate_topic,
+    CleanerSettings, CleanupPolicy, Compression, Layers, NodeConfig, NodeId, Role, Scope, State,
+    TimestampType, TopicConfigRefusal, TopicSettings, catalogue, validate_topic,
 };
 
 fn bare() -> NodeConfig {
@@ -250,4 +250,61 @@ fn a_tiny_segment_is_for_tests_only_and_wins() {
         &bare(),
     );
     assert_eq!(tiny.segment_bytes, 2000);
+}
+
+#[test]
+fn when_a_log_is_cleaned_is_the_topics_to_say_and_else_the_brokers() {
+    let node = broker(&[
+        ("log.cleaner.min.cleanable.ratio", "1e-4"),
+        ("log.cleaner.min.compaction.lag.ms", "5"),
+        ("log.cleaner.max.compaction.lag.ms", "6"),
+        ("log.cleaner.delete.retention.ms", "7"),
+        ("log.segment.delete.delay.ms", "8"),
+    ])
+    .unwrap();
+    let told = |it: TopicSettings| {
+        let lag_max = it.compaction_lag_max.unwrap();
+        let times = [
+            it.compaction_lag_min,
+            lag_max,
+            it.tombstone_retention,
+            it.file_delete_delay,
+        ];
+        (it.dirty_ppm_min, times.map(|time| time.as_millis()))
+    };
+    assert_eq!(told(settings(&[], &[], &node)), (100, [5, 6, 7, 8]));
+    let own = [
+        ("min.cleanable.dirty.ratio", ".25"),
+        ("min.compaction.lag.ms", "1"),
+        ("max.compaction.lag.ms", "2"),
+        ("delete.retention.ms", "3"),
+        ("file.delete.delay.ms", "4"),
+    ];
+    assert_eq!(told(settings(&own, &[], &node)), (250_000, [1, 2, 3, 4]));
+}
+
+#[test]
+fn the_threads_of_the_cleaner_share_its_memory_and_a_brokers_own_value_comes_first() {
+    let node = broker(&[("log.cleaner.threads", "2")]).unwrap();
+    let by_default = CleanerSettings {
+        threads: 2,
+        backoff: Duration::from_secs(15),
+        keys_bytes: 64 << 20,
+        load_percent: 90,
+        buffer_bytes: 128 << 10,
+        bytes_per_second: None,
+    };
+    assert_eq!(CleanerSettings::effective(&node, &(), &()), by_default);
+
+    let own = map(&[("log.cleaner.io.max.bytes.per.second", "1.5E6")]);
+    let for_all = map(&[
+        ("log.cleaner.io.max.bytes.per.second", "1"),
+        ("log.cleaner.io.buffer.size", "65536"),
+    ]);
+    let changed = CleanerSettings {
+        buffer_bytes: 16 << 10,
+        bytes_per_second: Some(1_500_000),
+        ..by_default
+    };
+    assert_eq!(CleanerSettings::effective(&node, &own, &for_all), changed);
 }

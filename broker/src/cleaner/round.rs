@@ -1,0 +1,107 @@
+//! One cleaning of one log, on a thread of the cleaner.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use metadata::config::CleanerSettings;
+use partition_log::{Cleaned, CleanerLimits, Cleaning, CleaningStop, Dirt, KeyRoom, Progress, Wanted};
+use tokio::sync::oneshot;
+use tracing::info;
+
+use crate::node::Node;
+use crate::storage::cleaning::CleaningStep;
+use crate::storage::event::Event;
+use crate::storage::hosted::Hosted;
+
+/// A cleaning that takes longer says so often how far it is.
+const TOLD_EVERY: Duration = Duration::from_secs(30);
+
+/// A log that is to be cleaned.
+pub(super) struct DueLog {
+    pub hosted: Arc<Hosted>,
+    pub dirt: Dirt,
+}
+
+pub(super) enum Outcome {
+    Cleaned,
+    /// It was not due any more, or was called off.
+    Nothing,
+    Failed(CleaningStop),
+}
+
+/// Cleans it; `pace` is told of the bytes that are read and written.
+pub(super) fn clean(
+    node: &Node,
+    due: &DueLog,
+    settings: &CleanerSettings,
+    pace: impl Fn(u64, &Wanted) -> ControlFlow<()>,
+) -> Outcome {
+    let hosted = &due.hosted;
+    let limits = CleanerLimits {
+        keys: KeyRoom {
+            size_bytes: settings.keys_bytes,
+            load_percent: settings.load_percent,
+        },
+        buffer_bytes: settings.buffer_bytes,
+    };
+    let mut cleaning = match ask(hosted, |reply| CleaningStep::Begin(limits, reply)) {
+        Ok(Ok(Some(cleaning))) => cleaning,
+        Ok(Err(fault)) => return Outcome::Failed(fault.into()),
+        Ok(Ok(None)) | Err(_) => return Outcome::Nothing,
+    };
+    let (begun, wanted) = (node.clock.now(), cleaning.wanted().clone());
+    let (mut told, mut moved_bytes) = (begun, 0);
+    let worked = work(hosted, &mut cleaning, &mut |size_bytes| {
+        node.metrics.cleaner.io.inc_by(size_bytes);
+        moved_bytes += size_bytes;
+        let now = node.clock.now();
+        if TOLD_EVERY <= now.since(told) {
+            told = now;
+            info!(partition = %hosted.name, moved_bytes, dirty_bytes = due.dirt.dirty_bytes,
+                clean_bytes = due.dirt.clean_bytes, "a log is being cleaned");
+        }
+        pace(size_bytes, &wanted)
+    });
+    match worked {
+        Ok(cleaned) => {
+            hosted
+                .lane
+                .send(Event::Clean(hosted.id, CleaningStep::End(wanted, cleaned)));
+            let took = node.clock.now().since(begun);
+            node.metrics.cleaner.cleaned(&cleaned, took);
+            node.dirs.checkpoints_are_due();
+            info!(partition = %hosted.name, upto = cleaned.upto.0, keys = cleaned.keys, before_bytes = cleaned.before_bytes,
+                after_bytes = cleaned.after_bytes, written_bytes = cleaned.written_bytes, took_ms = took.as_millis(),
+                "log cleaned");
+            Outcome::Cleaned
+        }
+        Err(stop) if wanted.is_called_off() || matches!(stop, CleaningStop::CalledOff) => {
+            info!(partition = %hosted.name, "the cleaning of a log is called off");
+            Outcome::Nothing
+        }
+        Err(stop) => Outcome::Failed(stop),
+    }
+}
+
+fn work(
+    hosted: &Hosted,
+    cleaning: &mut Cleaning,
+    pacer: partition_log::Pacer<'_>,
+) -> Result<Cleaned, CleaningStop> {
+    loop {
+        match cleaning.advance(pacer)? {
+            Progress::Done(cleaned) => return Ok(cleaned),
+            Progress::Replace(replacement) => {
+                let (_, replaced) = ask(hosted, |reply| CleaningStep::Replace(replacement, reply))?;
+                replaced?.remove()?;
+            }
+        }
+    }
+}
+
+fn ask<T>(hosted: &Hosted, step: impl FnOnce(oneshot::Sender<T>) -> CleaningStep) -> Result<T, CleaningStop> {
+    let (reply, answer) = oneshot::channel();
+    hosted.lane.send(Event::Clean(hosted.id, step(reply)));
+    answer.blocking_recv().map_err(|_| CleaningStop::CalledOff)
+}

@@ -1,0 +1,118 @@
+//! What the log cleaner counts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use host::{Clock, Monotonic};
+use observe::{Counter, Gathered, Metrics};
+use parking_lot::Mutex;
+use partition_log::Cleaned;
+
+/// The counts of the cleaner.
+pub struct CleanerCounts {
+    /// Bytes read and written.
+    pub io: Counter,
+    cleanings: Counter,
+    removed: Counter,
+    clock: Arc<dyn Clock>,
+    last: Arc<Mutex<Last>>,
+}
+
+/// The last look at the logs, and the last cleaning.
+struct Last {
+    looked_at: Monotonic,
+    dirtiest_ppm: u32,
+    overdue_ms: u64,
+    cleaned: Cleaned,
+    took: Duration,
+}
+
+impl CleanerCounts {
+    pub(super) fn new(metrics: &Metrics, clock: &Arc<dyn Clock>) -> CleanerCounts {
+        let last = Arc::new(Mutex::new(Last {
+            looked_at: clock.now(),
+            dirtiest_ppm: 0,
+            overdue_ms: 0,
+            cleaned: Cleaned::default(),
+            took: Duration::ZERO,
+        }));
+        let (shown, time) = (Arc::clone(&last), Arc::clone(clock));
+        metrics.gathered(move |gathered| shown.lock().show(time.now(), gathered));
+        CleanerCounts {
+            io: metrics.counter(
+                "kafka_utils_throttler_cleaner_io_total",
+                "Bytes that the log cleaner read and wrote.",
+            ),
+            cleanings: metrics.counter(
+                "millrace_log_cleanings_total",
+                "Cleanings of logs that came to their end.",
+            ),
+            removed: metrics.counter(
+                "millrace_log_cleaned_bytes_total",
+                "Bytes by which they made logs smaller.",
+            ),
+            clock: Arc::clone(clock),
+            last,
+        }
+    }
+
+    /// The cleaner has looked for logs to clean.
+    pub fn looked(&self, dirtiest_ppm: u32, overdue_ms: u64) {
+        let mut last = self.last.lock();
+        (last.looked_at, last.dirtiest_ppm, last.overdue_ms) = (self.clock.now(), dirtiest_ppm, overdue_ms);
+    }
+
+    /// It has cleaned one.
+    pub fn cleaned(&self, cleaned: &Cleaned, took: Duration) {
+        self.removed
+            .inc_by(cleaned.before_bytes.saturating_sub(cleaned.after_bytes));
+        let mut last = self.last.lock();
+        (last.cleaned, last.took) = (*cleaned, took);
+        self.cleanings.inc();
+    }
+}
+
+impl Last {
+    fn show(&self, now: Monotonic, gathered: &mut Gathered) {
+        let rows = [
+            (
+                "manager_time_since_last_run_ms",
+                "How long ago the cleaner last looked for logs to clean.",
+                now.since(self.looked_at).as_millis() as f64,
+            ),
+            (
+                "manager_max_dirty_percent",
+                "How much of the dirtiest log was dirty then.",
+                f64::from(self.dirtiest_ppm / 10_000),
+            ),
+            (
+                "_max_compaction_delay_secs",
+                "By how much a record was over max.compaction.lag.ms then.",
+                (self.overdue_ms / 1_000) as f64,
+            ),
+            (
+                "_max_clean_time_secs",
+                "How long the last cleaning took.",
+                self.took.as_secs_f64(),
+            ),
+            (
+                "_max_buffer_utilization_percent",
+                "How much of its share of log.cleaner.dedupe.buffer.size it took.",
+                self.cleaned.utilization_percent.into(),
+            ),
+            (
+                "_cleaner_recopy_percent",
+                "How much of what it went through it wrote again.",
+                (self.cleaned.written_bytes * 100 / self.cleaned.before_bytes.max(1)) as f64,
+            ),
+            (
+                "_deadthreadcount",
+                "Always 0: a broker whose cleaner breaks ends.",
+                0.0,
+            ),
+        ];
+        for (name, help, value) in rows {
+            gathered.gauge(&format!("kafka_log_logcleaner{name}"), help, value);
+        }
+    }
+}

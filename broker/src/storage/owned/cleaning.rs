@@ -1,0 +1,62 @@
+//! A partition that is compacted: the work is the cleaner's, its lane only hands it out and takes the result.
+//!
+//! Must not: tell of a fault. The cleaner does, once for each.
+
+use partition_log::{CleanerLimits, Cleaning, CleaningStop, Dirt, LogFault, SyncNeed, Tombstones};
+
+use super::super::cleaning::CleaningStep;
+use super::super::shared::Shared;
+use super::super::told::Waits;
+use super::Owned;
+
+impl Owned {
+    /// How much there is to clean; nothing where nothing is compacted.
+    pub fn dirt(&mut self, shared: &Shared) -> Option<Result<Dirt, LogFault>> {
+        if self.is_offline() {
+            return None;
+        }
+        let now = shared.wall();
+        match self.log.prepare_cleaning(now) {
+            Ok(SyncNeed::None) => {}
+            Ok(SyncNeed::Background | SyncNeed::BeforeAnswer) => self.sync_in_background(shared),
+            Err(fault) => return Some(Err(fault)),
+        }
+        self.log.dirt(now, self.tombstones()).transpose()
+    }
+
+    fn tombstones(&self) -> Tombstones {
+        let state = &self.replica.assignment().state;
+        Tombstones::with_in_sync(state.in_sync.len(), state.replicas.len())
+    }
+
+    /// Whoever asks may have gone: what it would have got is dropped then.
+    pub fn clean(&mut self, shared: &Shared, waits: &mut Waits, step: CleaningStep) {
+        match step {
+            CleaningStep::Begin(limits, reply) => {
+                drop(reply.send(self.begin_cleaning(shared, waits, limits)))
+            }
+            CleaningStep::Replace(mut replacement, reply) => {
+                let (name, topic) = (&self.hosted.name, self.hosted.id.topic);
+                let is_served = !self.is_offline();
+                let replace = || is_served.then(|| self.log.replace(&mut replacement));
+                let replaced = shared.dirs.while_named(name, topic, replace).flatten();
+                drop(reply.send((replacement, replaced.unwrap_or(Err(CleaningStop::CalledOff)))));
+            }
+            CleaningStep::End(cleaning, cleaned) => self.log.cleaned(&cleaning, &cleaned),
+        }
+    }
+
+    fn begin_cleaning(
+        &mut self,
+        shared: &Shared,
+        waits: &mut Waits,
+        limits: CleanerLimits,
+    ) -> Result<Option<Cleaning>, LogFault> {
+        // Nothing is deleted during a cleaning, and one may follow the other.
+        self.retain(shared, waits);
+        if self.is_offline() {
+            return Ok(None);
+        }
+        self.log.begin_cleaning(shared.wall(), self.tombstones(), limits)
+    }
+}
