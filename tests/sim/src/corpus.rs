@@ -12,13 +12,20 @@ pub const OF_ROT: &[Mark] = &[
     Mark::RotCutOff,
 ];
 
+/// Where a broker ends while it cleans: likewise.
+pub const OF_CLEANING: &[Mark] = &[
+    Mark::EndedAtCleanersWrite,
+    Mark::EndedAtCleanersSync,
+    Mark::EndedAtCleanersRename,
+];
+
 /// Reached only in rarer runs than those of the corpus: named here so that nobody takes them for covered.
 pub const NOT_REQUIRED: &[Mark] = &[Mark::TwoQuorumLeaders, Mark::TailLost, Mark::LogBegunAnew];
 
 /// The names of the required marks that were not reached.
 #[must_use]
 pub fn missing(marks: &Marks) -> Vec<&'static str> {
-    let is_required = |mark: &Mark| !NOT_REQUIRED.contains(mark) && !OF_ROT.contains(mark);
+    let is_required = |mark: &Mark| ![NOT_REQUIRED, OF_ROT, OF_CLEANING].concat().contains(mark);
     let missing = marks.missing().filter(is_required);
     missing.map(Mark::name).collect()
 }

@@ -36,8 +36,32 @@ pub struct StoredBatch {
     pub last: Offset,
     /// The epoch that it was written in.
     pub leader_epoch: LeaderEpoch,
-    /// Its checksum.
+    /// Its checksum; 0 where compaction may change it.
     pub crc: u32,
+}
+
+/// A record of a compacted log, as far as equality goes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyedRecord {
+    /// Where it stands.
+    pub offset: Offset,
+    /// Its key.
+    pub key: Vec<u8>,
+    /// A digest of its value, time and headers; nothing of a tombstone.
+    pub value: Option<u64>,
+}
+
+/// A batch of a compacted log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyedBatch {
+    /// Its idempotent producer.
+    pub producer: Option<i64>,
+    /// The last offset that it has had.
+    pub last: Offset,
+    /// Whether it says when its tombstones may go.
+    pub has_horizon: bool,
+    /// Those that it still has.
+    pub records: Vec<KeyedRecord>,
 }
 
 /// Of what an offset is committed.
@@ -156,6 +180,26 @@ pub enum Fact {
         partition: PartitionId,
         /// Behind those told before.
         batches: Vec<StoredBatch>,
+    },
+    /// The same of a compacted log, record by record.
+    Keyed {
+        /// Which process.
+        by: Incarnation,
+        /// Which partition.
+        partition: PartitionId,
+        /// Behind those told before.
+        batches: Vec<KeyedBatch>,
+    },
+    /// All that a compacted log holds: when it was opened, after each replacement of segments, and in the end.
+    Kept {
+        /// Which process.
+        by: Incarnation,
+        /// Which partition.
+        partition: PartitionId,
+        /// Everything before is committed; nothing where some of the log cannot be read.
+        committed: Option<Offset>,
+        /// In order.
+        batches: Vec<KeyedBatch>,
     },
     /// A disk damaged a record.
     Rotted {
@@ -328,6 +372,10 @@ impl Fact {
                 batches
                     .iter()
                     .for_each(|batch| number(digest, i64::from(batch.crc)));
+            }
+            Self::Keyed { batches, .. } | Self::Kept { batches, .. } => {
+                let records = batches.iter().flat_map(|batch| &batch.records);
+                records.for_each(|record| number(digest, record.offset.0));
             }
             Self::Converged { image, .. } => number(digest, image.next_offset.0),
             small => digest.note(format!("{small:?}").as_bytes()),

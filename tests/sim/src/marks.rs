@@ -106,6 +106,14 @@ marks! {
     Reassigned = "reassigned",
     /// One that was in progress was cancelled.
     ReassignmentCancelled = "reassignment_cancelled",
+    /// A cleaning came to its end.
+    LogCleaned = "log_cleaned",
+    /// A broker ended where its cleaner was about to make a file or write to it.
+    EndedAtCleanersWrite = "ended_at_cleaners_write",
+    /// Where it was about to sync.
+    EndedAtCleanersSync = "ended_at_cleaners_sync",
+    /// Where it was about to rename or remove a file.
+    EndedAtCleanersRename = "ended_at_cleaners_rename",
 }
 
 /// How often each was reached.

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use controller_core::feed;
+use partition_log::{CleanerLimits, KeyRoom};
 
 use crate::chance::Chance;
 use crate::client::Habits;
@@ -62,6 +63,8 @@ pub enum FaultKind {
     StopAll,
     /// Partitions get other replicas; some of those that are still moving later are called back, or sent elsewhere.
     Reassign,
+    /// A broker ends, with its power if it may, at some write, sync or rename of a cleaning.
+    CleanerCrash,
 }
 
 impl FaultKind {
@@ -92,6 +95,7 @@ impl FaultKind {
         Self::BrokenDisk,
         Self::StopAll,
         Self::Reassign,
+        Self::CleanerCrash,
     ];
 
     /// Whether it is the wish of an operator; which of these there are is drawn by themselves.
@@ -109,6 +113,7 @@ impl FaultKind {
             Self::BrokenDisk => Some(Extra::Directories),
             Self::StopAll => Some(Extra::StopAll),
             Self::Reassign => Some(Extra::Reassign),
+            Self::CleanerCrash => Some(Extra::Compaction),
             _ => None,
         }
     }
@@ -142,6 +147,7 @@ impl FaultKind {
             Self::BrokenDisk => "broken-disk",
             Self::StopAll => "stop-all",
             Self::Reassign => "reassign",
+            Self::CleanerCrash => "cleaner-crash",
         }
     }
 
@@ -194,6 +200,8 @@ pub enum Extra {
     StopAll,
     /// Partitions that get other replicas.
     Reassign,
+    /// Topics that are compacted, and records with keys.
+    Compaction,
 }
 
 impl Extra {
@@ -207,6 +215,7 @@ impl Extra {
         Self::Directories,
         Self::StopAll,
         Self::Reassign,
+        Self::Compaction,
     ];
 
     /// The name on the command line.
@@ -221,6 +230,7 @@ impl Extra {
             Self::Directories => "directories",
             Self::StopAll => "stop-all",
             Self::Reassign => "reassign",
+            Self::Compaction => "compaction",
         }
     }
 
@@ -242,6 +252,17 @@ pub struct Groups {
     pub patience: Duration,
     /// What members do.
     pub habits: Habits,
+}
+
+/// How the compacted topics of a run are cleaned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Compaction {
+    /// Their `segment.bytes`.
+    pub segment_bytes: u32,
+    /// When they are due.
+    pub rules: partition_log::Compaction,
+    /// What a cleaning may take.
+    pub limits: CleanerLimits,
 }
 
 /// What the caller holds fixed, against what the seed would draw.
@@ -300,6 +321,8 @@ pub struct Plan {
     pub stray_reads_per_mille: u64,
     /// Consumer groups; most runs have some.
     pub groups: Option<Groups>,
+    /// Compacted topics; some runs have them.
+    pub compaction: Option<Compaction>,
     /// How the network behaves.
     pub weather: Weather,
     /// Of a thousand proposals so many are refused out of the blue.
@@ -357,6 +380,7 @@ impl Plan {
             produce_interval: millis(*chance.pick(&[20, 50, 100])),
             stray_reads_per_mille: *chance.pick(&[0, 100, 500]),
             groups: groups(seed).filter(|_| !limits.without.contains(&Extra::Groups)),
+            compaction: compaction(seed, limits),
             weather: weather(&mut chance),
             refused_per_mille: *chance.pick(&[0, 0, 20, 100]),
             safety: millis(chance.between(8_000, 20_000)),
@@ -418,7 +442,11 @@ impl Plan {
             .filter(|(_, extra)| !limits.without.contains(extra));
         for (kind, _) in extras {
             let mut chance = Chance::of(seed, kind.name());
-            if !chance.per_mille(500) {
+            let is_drawn = match kind {
+                FaultKind::CleanerCrash => self.compaction.is_some(),
+                _ => chance.per_mille(500),
+            };
+            if !is_drawn {
                 continue;
             }
             let latest = u64::try_from(self.safety.as_millis()).expect("short");
@@ -447,7 +475,7 @@ impl Plan {
             .map(|fault| format!("{}@{:.1}s", fault.kind.name(), fault.at.as_secs_f32()))
             .collect();
         format!(
-            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}, {}+{} producers, {} readers, groups of {:?}, {:.1}s\n  faults: {}",
+            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}, {}+{} producers, {} readers, groups of {:?}, {:.1}s\n  faults: {}",
             self.seed,
             self.topology.controllers,
             self.topology.brokers,
@@ -460,6 +488,7 @@ impl Plan {
             } else {
                 ""
             },
+            self.compaction.map_or("", |_| ", compacted"),
             self.idempotent,
             self.plain,
             self.readers,
@@ -485,6 +514,29 @@ fn groups(seed: u64) -> Option<Groups> {
             session_timeout_ms: *chance.pick(&[1000, 1500, 3000]),
             commit_interval: Duration::from_millis(*chance.pick(&[50, 100, 300])),
             restless_per_mille: *chance.pick(&[10, 30, 100]),
+        },
+    })
+}
+
+fn compaction(seed: u64, limits: &Limits) -> Option<Compaction> {
+    let mut chance = Chance::of(seed, "compaction");
+    let is_asked = (limits.only.as_ref()).is_some_and(|only| only.contains(&FaultKind::CleanerCrash));
+    let is_drawn = chance.per_mille(400) && !limits.without.contains(&Extra::Compaction);
+    (is_asked || is_drawn).then(|| Compaction {
+        segment_bytes: *chance.pick(&[1024, 2048]),
+        rules: partition_log::Compaction {
+            dirty_ppm_min: *chance.pick(&[0, 100_000, 500_000]),
+            lag_min_ms: 0,
+            // Records are as old as the run, so from then on every look ends the segment that is written.
+            lag_max_ms: *chance.pick(&[None, None, Some(6_000)]),
+            tombstone_retention_ms: *chance.pick(&[1, 500, 3_000]),
+        },
+        limits: CleanerLimits {
+            keys: KeyRoom {
+                size_bytes: *chance.pick(&[0, 100_000]),
+                load_percent: 50,
+            },
+            buffer_bytes: *chance.pick(&[200, 4096]),
         },
     })
 }

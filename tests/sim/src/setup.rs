@@ -11,7 +11,7 @@ use metadata::config::{NodeConfig, NodeId, Role, TopicDefaults};
 use metadata::ids::{BrokerId, ControllerId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use partition_log::LogConfig;
+use partition_log::{CleanupPolicy, LogConfig};
 
 use crate::broker::{CLUSTER, Config, GroupConfig};
 use crate::plan::Plan;
@@ -41,7 +41,9 @@ pub const SEGMENT_MS: &str = "segment.ms";
 
 /// What is configured for the logs of a topic: what every broker of the run has, apart from what was altered since.
 #[must_use]
-pub fn log_config(broker: &LogConfig, image: &Image, topic: &str) -> LogConfig {
+pub fn log_config(config: &Config, image: &Image, topic: &str) -> LogConfig {
+    let compacted = config.compacted_log.as_ref().filter(|_| may_be_compacted(topic));
+    let broker = compacted.unwrap_or(&config.log);
     let altered = image.configs.get(&ConfigResource::Topic(topic.to_owned()));
     let number = |key: &str| altered?.get(key)?.trim().parse().ok();
     LogConfig {
@@ -49,6 +51,12 @@ pub fn log_config(broker: &LogConfig, image: &Image, topic: &str) -> LogConfig {
         segment_ms: number(SEGMENT_MS).unwrap_or(broker.segment_ms),
         ..broker.clone()
     }
+}
+
+/// Whether a topic is compacted in a run that compacts: the first one is, and that of the group coordinators.
+#[must_use]
+pub fn may_be_compacted(topic: &str) -> bool {
+    ["topic-0", OFFSETS].contains(&topic)
 }
 
 /// Whether a topic that was there before has another `min.insync.replicas`.
@@ -96,6 +104,14 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
 #[must_use]
 pub fn broker_config(plan: &Plan, id: i32) -> Config {
     let controllers = (0..plan.topology.controllers).map(|place| ControllerId(controller_number(place)));
+    let log = LogConfig {
+        segment_bytes: plan.segment_bytes,
+        index_interval_bytes: 256,
+        flush_messages: if plan.flush_every_batch { 1 } else { u64::MAX },
+        retention_ms: None,
+        timestamp_after_max_ms: u64::MAX >> 1,
+        ..LogConfig::default()
+    };
     Config {
         me: BrokerId(id),
         controllers: controllers.collect(),
@@ -107,14 +123,14 @@ pub fn broker_config(plan: &Plan, id: i32) -> Config {
             directory_failure_timeout: Duration::from_secs(30),
         },
         idle_interval: IDLE_INTERVAL,
-        log: LogConfig {
-            segment_bytes: plan.segment_bytes,
-            index_interval_bytes: 256,
-            flush_messages: if plan.flush_every_batch { 1 } else { u64::MAX },
-            retention_ms: None,
-            timestamp_after_max_ms: u64::MAX >> 1,
-            ..LogConfig::default()
-        },
+        compacted_log: plan.compaction.map(|compaction| LogConfig {
+            segment_bytes: compaction.segment_bytes,
+            cleanup: CleanupPolicy::Compact,
+            compaction: compaction.rules,
+            ..log.clone()
+        }),
+        cleaner: plan.compaction.map(|compaction| compaction.limits),
+        log,
         checkpoint_interval: plan.checkpoint_interval,
         write_max: Duration::from_micros(500),
         groups: plan.groups.as_ref().map(|groups| GroupConfig {

@@ -71,6 +71,21 @@ fn what_a_disk_has_damaged_is_refused_by_whoever_reads_it_and_cut_off_by_recover
 }
 
 #[test]
+fn brokers_that_end_at_writes_syncs_and_renames_of_their_cleaner_keep_the_newest_values() {
+    let limits = Limits {
+        only: Some(vec![FaultKind::CleanerCrash]),
+        ..Limits::default()
+    };
+    let mut marks = Marks::default();
+    for seed in 1..11 {
+        marks.add(&must_hold(seed, &limits).marks);
+    }
+    for mark in corpus::OF_CLEANING {
+        assert!(0 < marks.count(*mark), "never reached: {}", mark.name());
+    }
+}
+
+#[test]
 fn a_seed_decides_everything() {
     for seed in [3, 7, 21] {
         let (one, other) = (run(seed, &Limits::default()), run(seed, &Limits::default()));

@@ -5,10 +5,11 @@ use broker_core::offsets::{HighWatermark, LogEnd, LogStart, Offset};
 use broker_core::replica::{Replica, Role};
 use metadata::ids::LeaderEpoch;
 use partition_log::{FirstBatch, Log, LogFault, ReadError, TopicPartition};
-use wire::batch::Batches;
+use wire::batch::{Batch, Batches};
 
 use super::dirs::Place;
-use crate::fact::StoredBatch;
+use crate::digest::Digest;
+use crate::fact::{KeyedBatch, KeyedRecord, StoredBatch};
 
 /// One partition on this broker.
 pub(super) struct Hosted {
@@ -52,6 +53,35 @@ impl Hosted {
         }
     }
 
+    pub fn is_served(&self) -> bool {
+        !matches!(self.replica.role(), Role::Offline(_))
+    }
+
+    pub fn is_compacted(&self) -> bool {
+        self.log.config().cleanup.compacts()
+    }
+
+    /// Every batch that can be read, and whether that is all of them.
+    pub fn keyed_batches(&self) -> (Vec<KeyedBatch>, bool) {
+        let (view, mut from) = (self.log.view(), self.log.log_start());
+        let (mut batches, mut is_whole) = (Vec::new(), true);
+        loop {
+            let read = view.read(from, self.log.log_end(), u32::MAX, FirstBatch::Whole);
+            let bytes = match read.map(|slice| slice.map(|slice| slice.read())) {
+                Ok(None) => return (batches, is_whole),
+                Ok(Some(Ok(bytes))) => bytes,
+                Ok(Some(Err(_))) | Err(_) => return (batches, false),
+            };
+            for batch in Batches::new(bytes.into()) {
+                let Ok(batch) = batch else { return (batches, false) };
+                from = partition_log::Offset(batch.header.last_offset() + 1);
+                let read = keyed(&batch);
+                is_whole &= read.is_some();
+                batches.extend(read);
+            }
+        }
+    }
+
     pub fn publish(&mut self, to: HighWatermark) {
         let watermark = to_log(to.0);
         let last_stable = self.log.last_stable_below(watermark);
@@ -89,8 +119,10 @@ impl Hosted {
                     base: Offset(header.base_offset),
                     last: Offset(header.last_offset()),
                     leader_epoch: LeaderEpoch(header.partition_leader_epoch),
-                    crc: header.crc,
+                    crc: if self.is_compacted() { 0 } else { header.crc },
                 });
+                news.keyed
+                    .extend(self.is_compacted().then(|| keyed(&batch)).flatten());
                 self.told_below = Offset(header.last_offset() + 1);
             }
             if news.batches.len() == before {
@@ -100,10 +132,36 @@ impl Hosted {
     }
 }
 
+/// Nothing of a batch that is damaged.
+fn keyed(batch: &Batch) -> Option<KeyedBatch> {
+    let header = &batch.header;
+    let body = batch.check().and_then(|()| batch.body(usize::MAX)).ok()?;
+    let records = batch.records(&body).map(|record| {
+        let record = record.ok()?;
+        let mut digest = Digest::default();
+        digest.note(&(header.base_timestamp + record.timestamp_delta).to_le_bytes());
+        digest.note(record.value.unwrap_or_default());
+        (record.headers).for_each(|header| digest.note(header.value.unwrap_or_default()));
+        Some(KeyedRecord {
+            offset: Offset(header.base_offset + i64::from(record.offset_delta)),
+            key: record.key?.to_vec(),
+            value: record.value.map(|_| digest.value()),
+        })
+    });
+    Some(KeyedBatch {
+        producer: Some(header.producer_id).filter(|id| 0 <= *id),
+        last: Offset(header.last_offset()),
+        has_horizon: header.attributes.has_delete_horizon(),
+        records: records.collect::<Option<_>>()?,
+    })
+}
+
 /// What a log has below its watermark that judges were not told of.
 #[derive(Default)]
 pub(super) struct News {
     pub batches: Vec<StoredBatch>,
+    /// The same of a compacted log, but for the damaged ones.
+    pub keyed: Vec<KeyedBatch>,
     /// Where a checksum does not fit.
     pub damaged: Vec<Offset>,
     /// Where nothing can be read.

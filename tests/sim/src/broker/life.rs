@@ -195,9 +195,11 @@ impl Broker {
         };
         let points = of(Log::recovery_point);
         let starts = of(Log::log_start);
+        let cleaned = of(Log::cleaned_upto);
         let marks = of(|log| log.bounds().high_watermark);
         self.dirs.write(place, LogDir::write_recovery_points, &points)?;
         self.dirs.write(place, LogDir::write_log_starts, &starts)?;
+        self.dirs.write(place, LogDir::write_cleaned, &cleaned)?;
         self.dirs.write(place, LogDir::write_high_watermarks, &marks)
     }
 

@@ -3,6 +3,7 @@
 //!
 //! Must not: decide anything. What an event means is asked of `broker-core`, what bytes mean of `partition-log`.
 
+mod cleaning;
 mod dirs;
 mod fetching;
 mod following;
@@ -37,7 +38,7 @@ use host::{SimDisk, WallMs};
 use metadata::ids::{BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use metadata::uuid::Uuid;
-use partition_log::{DirOwner, LogConfig, LogDirError, SyncJob, TopicPartition};
+use partition_log::{CleanerLimits, DirOwner, LogConfig, LogDirError, SyncJob, TopicPartition};
 
 use self::dirs::Dirs;
 use self::hosted::Hosted;
@@ -68,6 +69,10 @@ pub struct Config {
     pub idle_interval: Duration,
     /// What its logs are configured with.
     pub log: LogConfig,
+    /// What compacted logs are configured with, in a run that has some.
+    pub compacted_log: Option<LogConfig>,
+    /// What their cleaner may take.
+    pub cleaner: Option<CleanerLimits>,
     /// Between two checkpoints.
     pub checkpoint_interval: Duration,
     /// How long a write takes at most while the disk is well.
@@ -90,6 +95,8 @@ enum Later {
     OpenAgain(PartitionId),
     /// Checkpoints are written.
     Checkpoint,
+    /// The log cleaner takes a step.
+    Clean,
     /// The group coordinator looks for posts.
     LookForPosts,
     /// The log of a post is read.
@@ -144,6 +151,9 @@ pub struct Broker {
     held: Vec<Held>,
     parked: VecDeque<Parked>,
     groups: Option<Groups>,
+    round: Option<cleaning::Round>,
+    /// The log cleaner begins nothing.
+    pub cleaner_rests: bool,
     later: Agenda<Later>,
     disk_free_at: Duration,
     /// Every write takes this much longer: the disk is slow.
@@ -172,6 +182,9 @@ impl Broker {
         let start = Moment::START;
         let mut later = Agenda::default();
         later.put(now + config.checkpoint_interval, Later::Checkpoint);
+        if config.cleaner.is_some() {
+            later.put(now, Later::Clean);
+        }
         let id = IncarnationId(Uuid::from_random_bits(chance.wide_bits()));
         let incarnation = Incarnation {
             broker: config.me,
@@ -212,6 +225,8 @@ impl Broker {
             next_waiter: 0,
             held: Vec::new(),
             parked: VecDeque::new(),
+            round: None,
+            cleaner_rests: false,
             later,
             disk_free_at: now,
             disk_penalty: Duration::ZERO,

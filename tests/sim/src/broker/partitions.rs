@@ -57,7 +57,7 @@ impl Broker {
     /// What is configured for a log may be something else now.
     pub(super) fn configure(&mut self, partition: PartitionId, image: &Image, out: &mut Vec<Output>) {
         if let Some(hosted) = self.hosted.get_mut(&partition) {
-            let config = setup::log_config(&self.config.log, image, &hosted.name.topic);
+            let config = setup::log_config(&self.config, image, &hosted.name.topic);
             if hosted.log.config() != &config {
                 out.push(Output::Mark(Mark::LogConfigured));
                 hosted.log.configure(config);
@@ -74,7 +74,7 @@ impl Broker {
             topic: topic.name.clone(),
             partition: partition.index.0,
         };
-        let config = setup::log_config(&self.config.log, image, &name.topic);
+        let config = setup::log_config(&self.config, image, &name.topic);
         let assigned = assignment.state.directory_on(assignment.me);
         let assigned = assigned.unwrap_or(DirectoryId::UNASSIGNED);
         let held = self.dirs.holding(&name);
@@ -118,6 +118,7 @@ impl Broker {
         }));
         self.hosted.insert(partition, hosted);
         self.tell_below(partition, news, out);
+        self.tell_what_is_kept(partition, out);
         self.carry_out(at, partition, effects, out);
     }
 
@@ -317,6 +318,14 @@ impl Broker {
             partition,
             batches,
         }));
+        if !news.keyed.is_empty() {
+            let batches = news.keyed;
+            out.push(Output::Fact(Fact::Keyed {
+                by,
+                partition,
+                batches,
+            }));
+        }
         let unreadable = news.unreadable.into_iter();
         out.extend(unreadable.map(|at| Output::Fact(Fact::Unreadable { by, partition, at })));
     }

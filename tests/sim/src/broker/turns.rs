@@ -26,6 +26,7 @@ impl Broker {
                 self.later
                     .put(at.world + self.config.checkpoint_interval, Later::Checkpoint);
             }
+            Later::Clean => self.clean(at, out),
             Later::LookForPosts => self.look_for_posts(at, out),
             Later::LoadPost(partition, under) => self.load_post(at, partition, under, out),
             Later::SendGroups(partition, under) => self.send_groups(at, partition, under),

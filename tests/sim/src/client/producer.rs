@@ -22,6 +22,8 @@ const IN_FLIGHT_MAX: usize = 5;
 const DELIVERY_MAX: Duration = Duration::from_secs(60);
 /// Batches that wait in a line.
 const QUEUE_MAX: usize = 8;
+/// The time of every record.
+const TIME_MS: i64 = 1_800_000_000_000;
 
 /// Whether a producer has an id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,6 +103,8 @@ pub struct Producer {
     asked: BTreeMap<u64, (PartitionId, StreamKey)>,
     /// Everything that was handed in.
     pub sent: Vec<Sent>,
+    /// Its records have keys, and some are tombstones.
+    pub has_keys: bool,
     interval: Duration,
     next_at: Duration,
     settling: bool,
@@ -127,6 +131,7 @@ impl Producer {
             lines: BTreeMap::new(),
             asked: BTreeMap::new(),
             sent: Vec::new(),
+            has_keys: false,
             interval,
             next_at: Duration::ZERO,
             settling: false,
@@ -218,7 +223,12 @@ impl Producer {
         let batch = self.sent.len() as u64;
         for _ in 0..count {
             let payload = format!("{:?}/{}/{}", self.links.me, self.generation, self.sent.len()).into_bytes();
-            builder.append(1_800_000_000_000, None, Some(&payload), &[]);
+            let key = self.has_keys.then(|| key(&mut self.chance));
+            match self.has_keys && self.chance.per_mille(200) {
+                // What tells it from all others goes with it all the same.
+                true => builder.append(TIME_MS, key.as_deref(), None, &[(b"", Some(&payload))]),
+                false => builder.append(TIME_MS, key.as_deref(), Some(&payload), &[]),
+            }
             records.push(self.sent.len());
             let (generation, outcome) = (self.generation, Outcome::Unknown);
             self.sent.push(Sent {
@@ -346,6 +356,12 @@ impl Producer {
             self.begin_anew();
         }
     }
+}
+
+/// A few keys come again at once, the others so seldom that the loss of one lasts until it is seen.
+fn key(chance: &mut Chance) -> Vec<u8> {
+    let keys = *chance.pick(&[4, 40, 400]);
+    chance.below(keys).to_string().into_bytes()
 }
 
 impl Process for Producer {

@@ -41,27 +41,29 @@ pub struct Reader {
     pub seen: Vec<Seen>,
 }
 
-/// The records of whole batches from an offset on.
+/// The records of whole batches from an offset on, and what to ask for next: compaction leaves batches without their last ones.
 #[must_use]
-pub fn records(partition: PartitionId, from: Offset, bytes: Bytes) -> Vec<Seen> {
-    let mut seen = Vec::new();
+pub fn records(partition: PartitionId, from: Offset, bytes: Bytes) -> (Vec<Seen>, Offset) {
+    let (mut seen, mut next) = (Vec::new(), from);
     for batch in Batches::new(bytes).map_while(Result::ok) {
         // Clients look at the checksum, and go no further.
         let Some(body) = batch.check().and_then(|()| batch.body(BODY_BYTES_MAX)).ok() else {
             break;
         };
-        for record in batch.records(&body).map_while(Result::ok) {
+        next = next.max(Offset(batch.header.last_offset() + 1));
+        for mut record in batch.records(&body).map_while(Result::ok) {
             let offset = batch.header.base_offset + i64::from(record.offset_delta);
             if from.0 <= offset {
+                let payload = record.value.or_else(|| record.headers.next()?.value);
                 seen.push(Seen {
                     partition,
                     offset,
-                    payload: record.value.unwrap_or_default().to_vec(),
+                    payload: payload.unwrap_or_default().to_vec(),
                 });
             }
         }
     }
-    seen
+    (seen, next)
 }
 
 impl Reader {
@@ -140,9 +142,9 @@ impl Process for Reader {
                         Ok(fetched) => {
                             let is_empty = fetched.batches.is_empty();
                             let from = self.next.entry(partition).or_default();
-                            let seen = records(partition, *from, fetched.batches);
-                            if let Some(last) = seen.last() {
-                                *from = Offset(last.offset + 1);
+                            let (seen, next) = records(partition, *from, fetched.batches);
+                            if *from < next {
+                                *from = next;
                             } else if !is_empty {
                                 out.push(Output::Mark(Mark::RotRefusedByConsumer));
                                 self.pause_until

@@ -14,7 +14,7 @@ use metadata::record::{BrokerRegistered, LeaderRecovery, PartitionCreated, Recor
 use metadata::uuid::Uuid;
 
 use super::all;
-use crate::fact::{Fact, Grant, Incarnation, OffsetKey, StoredBatch};
+use crate::fact::{Fact, Grant, Incarnation, KeyedBatch, KeyedRecord, OffsetKey, StoredBatch};
 
 const TOPIC: TopicId = TopicId(Uuid(500));
 const PARTITION: PartitionId = PartitionId {
@@ -596,4 +596,63 @@ fn a_directory_that_is_given_up_for_want_of_room_is_rejected() {
     assert_eq!(rejected_by(std::slice::from_ref(&given_up)), name);
     assert_eq!(rejected_by(&[failed(2), given_up.clone()]), name);
     assert_eq!(rejected_by(&[failed(1), given_up]), [""; 0]);
+}
+
+/// Batches of one record each: offset, key, and value unless it is a tombstone.
+fn keyed(records: &[(i64, u8, Option<u64>)]) -> Vec<KeyedBatch> {
+    let batch = |&(offset, key, value): &(i64, u8, Option<u64>)| KeyedBatch {
+        producer: None,
+        last: Offset(offset),
+        has_horizon: false,
+        records: vec![KeyedRecord {
+            offset: Offset(offset),
+            key: vec![key],
+            value,
+        }],
+    };
+    records.iter().map(batch).collect()
+}
+
+#[test]
+fn a_compacted_log_that_says_something_else_than_was_written_is_rejected() {
+    let (by, partition) = (process(1), PARTITION);
+    let (old, new) = ((0, b'a', Some(1)), (2, b'a', Some(3)));
+    let (deleted, tombstone) = ((1, b'b', Some(2)), (3, b'b', None));
+    let mut batches = keyed(&[old, deleted, new, tombstone]);
+    let written = Fact::Keyed {
+        by,
+        partition,
+        batches: batches.clone(),
+    };
+    let kept = |batches| Fact::Kept {
+        by,
+        partition,
+        committed: Some(Offset(4)),
+        batches,
+    };
+    let at_once = |records: &[_]| rejected_by(&[written.clone(), kept(keyed(records))]);
+    let name = ["the newest value of each key is kept"];
+
+    assert_eq!(at_once(&[new, tombstone]), [""; 0]);
+    assert_eq!(at_once(&[old, tombstone]), name, "the older value stayed");
+    assert_eq!(at_once(&[tombstone, new]), name, "another order");
+    assert_eq!(at_once(&[(1, b'a', Some(3)), tombstone]), name, "another offset");
+    assert_eq!(at_once(&[new]), name, "a tombstone went at its first cleaning");
+
+    batches[3].has_horizon = true;
+    let later = |records: &[_]| rejected_by(&[written.clone(), kept(batches.clone()), kept(keyed(records))]);
+    assert_eq!(later(&[new]), [""; 0]);
+    assert_eq!(later(&[deleted, new]), name, "a deleted key is back");
+
+    batches[0].producer = Some(7);
+    let written = Fact::Keyed {
+        by,
+        partition,
+        batches,
+    };
+    assert_eq!(
+        rejected_by(&[written, kept(keyed(&[new, tombstone]))]),
+        name,
+        "a producer's last batch"
+    );
 }

@@ -16,6 +16,7 @@ mod joining_holds_committed;
 mod leader_after_healing;
 mod members_are_replicas;
 mod min_in_sync_kept;
+mod newest_is_kept;
 mod no_alarm;
 mod offline_not_in_sync;
 mod offsets_never_back;
@@ -63,5 +64,6 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<offline_not_in_sync::OfflineNotInSync>::default(),
         Box::<full_is_not_broken::FullIsNotBroken>::default(),
         Box::<producers_go_on::ProducersGoOn>::default(),
+        Box::<newest_is_kept::NewestIsKept>::default(),
     ]
 }

@@ -18,7 +18,7 @@ use crate::fact::Fact;
 use crate::message::NodeId;
 use crate::network::Weather;
 use crate::node::{Input, Wish};
-use crate::oracle::{self, History, Partition, Read, Send};
+use crate::oracle::{self, Class, History, Partition, Read, Send};
 use crate::setup;
 use crate::streams::Address;
 
@@ -28,6 +28,9 @@ use super::{Happening, World};
 const LOOK: Duration = Duration::from_millis(500);
 /// The reader that reads everything in the end.
 const LAST_READER: oracle::Reader = oracle::Reader(9999);
+
+/// Of a compacted partition records may be missing; which ones, "the newest value of each key is kept" judges.
+const OF_WHAT_IS_MISSING: [Class; 4] = [Class::Gap, Class::Hole, Class::Skipped, Class::TornBatch];
 
 impl World {
     pub(super) fn heal(&mut self) {
@@ -235,15 +238,23 @@ impl World {
             image,
             replayed,
         });
-        let [history, of_deleted] = self.histories();
-        let verdict = oracle::check(&history);
-        let of_deleted = oracle::check(&of_deleted);
-        self.tally.acknowledged = verdict.acknowledged + of_deleted.acknowledged;
+        let processes = self.brokers.values().filter_map(|slot| slot.process.as_ref());
+        let kept =
+            processes.flat_map(|process| process.hosted().filter_map(|(id, ..)| process.what_is_kept(id)));
+        for fact in kept.collect::<Vec<_>>() {
+            self.judge(&fact);
+        }
+        let [verdict, of_deleted, mut of_compacted] = self.histories().map(|history| oracle::check(&history));
+        of_compacted
+            .anomalies
+            .retain(|anomaly| !OF_WHAT_IS_MISSING.contains(&anomaly.class));
+        self.tally.acknowledged = verdict.acknowledged + of_deleted.acknowledged + of_compacted.acknowledged;
         let anomalies: Vec<String> = verdict
             .anomalies
             .iter()
             .chain(&of_deleted.anomalies)
-            .filter(|anomaly| anomaly.class != oracle::Class::ProvesNothing)
+            .chain(&of_compacted.anomalies)
+            .filter(|anomaly| anomaly.class != Class::ProvesNothing)
             .map(|anomaly| format!("{:?} × {}: {}", anomaly.class, anomaly.count, anomaly.witness))
             .collect();
         if !anomalies.is_empty() {
@@ -272,14 +283,17 @@ impl World {
         Ok(image)
     }
 
-    /// What clients did and saw: of the partitions that are there, and of those that were deleted. Of the latter nobody can
-    /// read everything in the end, so nothing can be missed there.
-    fn histories(&self) -> [History; 2] {
+    /// What clients did and saw: of the partitions that are there, of those that were deleted, and of compacted ones. Of the
+    /// latter two nobody can read everything in the end, so nothing can be missed there.
+    fn histories(&self) -> [History; 3] {
         let mut numbers = Numbers::default();
+        for partition in &self.compacted {
+            numbers.enter(*partition, 2);
+        }
         for partition in self.live_partitions() {
             numbers.enter(partition, 0);
         }
-        let mut histories = [History::default(), History::default()];
+        let mut histories = <[History; 3]>::default();
         for (id, slot) in &self.producers {
             let Some(producer) = &slot.process else { continue };
             for sent in &producer.sent {
@@ -344,16 +358,18 @@ impl World {
         let mut from = log.log_start();
         while let Ok(Some(slice)) = view.read(from, watermark, u32::MAX, FirstBatch::Whole) {
             let Ok(bytes) = slice.read() else { break };
-            let records = client::records(partition, Offset(from.0), bytes.into());
-            let Some(last) = records.last() else { break };
-            from = partition_log::Offset(last.offset + 1);
+            let (records, next) = client::records(partition, Offset(from.0), bytes.into());
+            if next.0 == from.0 {
+                break;
+            }
+            from = partition_log::Offset(next.0);
             seen.extend(records);
         }
         seen
     }
 }
 
-/// Numbers of partitions, and whether they belong to the history of what is there (0) or of what was deleted (1).
+/// Numbers of partitions, and whether they belong to the history of what is there (0), was deleted (1) or is compacted (2).
 #[derive(Default)]
 struct Numbers(BTreeMap<PartitionId, (usize, Partition)>);
 

@@ -104,6 +104,7 @@ impl World {
             FaultKind::BrokenDisk => self.break_disk(broker, fault),
             FaultKind::StopAll => Some(self.stop_all(fault)),
             FaultKind::Reassign => self.reassign(fault.dice, |_| true),
+            FaultKind::CleanerCrash => self.rest_cleaner(broker),
         }
     }
 
@@ -156,6 +157,11 @@ impl World {
             FaultKind::CrampedDisk | FaultKind::BrokenDisk => self.mend_disk(broker, fault),
             FaultKind::Reassign if !self.healed => {
                 if let Some(what) = self.reassign(!fault.dice, Partition::is_reassigning) {
+                    self.tell(what);
+                }
+            }
+            FaultKind::CleanerCrash => {
+                if let Some(what) = self.end_while_cleaning(broker, fault) {
                     self.tell(what);
                 }
             }
@@ -310,7 +316,7 @@ impl World {
         self.tainted.keys().all(|id| *id == broker)
     }
 
-    fn lose_power(&mut self, broker: i32, fault: Fault) -> Option<String> {
+    pub(super) fn lose_power(&mut self, broker: i32, fault: Fault) -> Option<String> {
         // Where each batch is synced before its answer, a broker keeps with its power gone what a killed one keeps.
         let as_a_kill = self.plan.flush_every_batch;
         if !as_a_kill && self.may_taint(broker) && self.crash(NodeId::Broker(broker), fault.lasts) {
@@ -459,6 +465,10 @@ impl World {
     pub(super) fn notice(&mut self, fact: &Fact) {
         let image = match fact {
             Fact::Committed { image, .. } => image,
+            Fact::Keyed { partition, .. } => {
+                self.compacted.insert(*partition);
+                return;
+            }
             Fact::OffsetAppended { by, commit, .. } => {
                 self.offsets_by.insert(commit.clone(), by.broker);
                 return;

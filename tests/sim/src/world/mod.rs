@@ -2,6 +2,7 @@
 //!
 //! Must not: know what processes decide. It delivers, breaks, heals, and tells the judges.
 
+mod cleaning;
 mod configuring;
 mod disks;
 mod ending;
@@ -17,7 +18,7 @@ use std::time::Duration;
 
 use controller_core::settings::Settings;
 use host::{SimDisk, WallMs};
-use metadata::ids::{BrokerId, ControllerId, MetadataOffset, Term};
+use metadata::ids::{BrokerId, ControllerId, MetadataOffset, PartitionId, Term};
 use metadata::image::Image;
 
 use crate::agenda::Agenda;
@@ -143,6 +144,8 @@ pub struct World {
     topics_created: BTreeSet<usize>,
     /// Which broker wrote each commit of an offset.
     offsets_by: BTreeMap<String, BrokerId>,
+    /// Partitions of which a record with a key was committed to a compacted log.
+    compacted: BTreeSet<PartitionId>,
     /// The newest committed image.
     newest: Arc<Image>,
     healed: bool,
@@ -192,6 +195,7 @@ impl World {
             stopping: BTreeSet::new(),
             topics_created: BTreeSet::new(),
             offsets_by: BTreeMap::new(),
+            compacted: BTreeSet::new(),
             newest: Arc::default(),
             healed: false,
             done: false,
@@ -231,7 +235,8 @@ impl World {
             .into_iter()
             .flat_map(|(kind, count)| std::iter::repeat_n(kind, count));
         for (id, kind) in (0..).zip(kinds) {
-            let producer = Producer::new(id, kind, brokers.clone(), interval, seed);
+            let mut producer = Producer::new(id, kind, brokers.clone(), interval, seed);
+            producer.has_keys = self.plan.compaction.is_some();
             self.producers.insert(id, Slot::of(producer));
         }
         for id in 0..u32::try_from(self.plan.readers).expect("few") {

@@ -14,6 +14,18 @@ const fn seen(name: &'static str, most: u64, broken: &'static str) -> Mutant {
     }
 }
 
+/// A fault of compaction, in runs that all have it.
+const fn of_cleaner(name: &'static str, broken: &'static str) -> Mutant {
+    Mutant {
+        name,
+        judge: Judge::Seeds {
+            most: MANY,
+            held: "--only cleaner-crash,isolate",
+            broken,
+        },
+    }
+}
+
 /// A fault that a test sees; `package` and `program` as in `cargo test -p PACKAGE --test PROGRAM`.
 const fn tested(
     name: &'static str,
@@ -154,6 +166,18 @@ pub const ALL: &[Mutant] = &[
             broken: "who comes back eligible holds what was acknowledged",
         },
     },
+    of_cleaner("keys_taken_for_one", "the newest value of each key is kept"),
+    of_cleaner("tombstones_go_at_once", "the newest value of each key is kept"),
+    of_cleaner(
+        "last_batch_of_producer_cleaned",
+        "the newest value of each key is kept",
+    ),
+    of_cleaner("cleaned_past_watermark", "the newest value of each key is kept"),
+    of_cleaner(
+        "cleaned_segment_not_synced",
+        "the newest value of each key is kept",
+    ),
+    of_cleaner("old_segments_go_first", "the newest value of each key is kept"),
     tested(
         "two_changes_at_once",
         QUORUM,
