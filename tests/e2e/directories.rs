@@ -6,12 +6,14 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use serde_json::json;
 use tests::binaries::binary;
+use tests::clients::millrace;
 use tests::cluster::{Cluster, broker};
 use tests::raw::Connection;
 use tests::raw::batch::{Batch, stored};
 use tests::raw::requests::{FetchLimits, NewTopic};
-use tests::{ask, wait, watch};
+use tests::{ask, kafka, wait, watch};
 
 const LIMIT: Duration = Duration::from_secs(30);
 /// Long before a session lapses or a shutdown is given up: the controller must know what to do.
@@ -214,8 +216,8 @@ fn a_broker_back_with_an_empty_directory_leads_nothing_that_lay_there() {
     assert_eq!(lying_in(&exchanged), lost, "the empty one held the fewest");
 }
 
-/// Where a directory fails, others take over what the controller knows to lie there: a log that an operator has moved
-/// is not among it.
+/// Where a directory fails, others take over what the controller knows to lie there: it learns of a log that an operator
+/// has moved.
 #[test]
 fn a_log_that_was_moved_to_another_directory_is_served_and_told() {
     let mut cluster = Cluster::builder().directories(2).start().unwrap();
@@ -246,10 +248,91 @@ fn a_log_that_was_moved_to_another_directory_is_served_and_told() {
         told[0].contains(&format!("assigned={}", from.display())),
         "{told:?}"
     );
-    // It may come back without the directory in which the log lies, and with an empty one for the controller's sake.
-    cluster.term(broker(1)).unwrap();
-    for directory in &directories {
-        let mark = fs::read_to_string(directory.join(".kafka_cleanshutdown")).unwrap();
-        assert_eq!(mark, "{\"version\":0,\"brokerEpoch\":-1}");
-    }
+    wait::until("the controller knows, and a clean stop counts", LIMIT, || {
+        cluster.term(broker(1))?;
+        let mark = fs::read_to_string(directories[0].join(".kafka_cleanshutdown"))?;
+        cluster.start_all()?;
+        anyhow::ensure!(!mark.contains("-1"), "{mark}");
+        Ok(())
+    })
+    .unwrap();
+}
+
+/// `kafka-reassign-partitions` with `log_dirs`: throttled, shown, begun again after a kill, and known to the controller.
+#[test]
+fn a_log_is_moved_to_another_directory_while_it_is_written() {
+    let mut cluster = Cluster::builder()
+        .brokers(2)
+        .directories(2)
+        .set("replica.high.watermark.checkpoint.interval.ms", 200)
+        .start()
+        .unwrap();
+    let bootstrap = cluster.bootstrap();
+    let topic = NewTopic::new("orders", 1, 2).on(&[(0, &[1, 2])]);
+    ask::create(&bootstrap, topic.with("file.delete.delay.ms", "0")).unwrap();
+    (0..RECORDS).for_each(|_| produce(&bootstrap, 0));
+    let directories = cluster.directories(broker(1)).unwrap();
+    let from = usize::from(!lying_in(&directories[0]).contains(&0));
+    let (from, to) = (&directories[from], &directories[1 - from]);
+    let plan = cluster.folder().join("plan.json");
+    let partition = json!({ "topic": "orders", "partition": 0, "replicas": [1, 2], "log_dirs": [to, "any"] });
+    fs::write(
+        &plan,
+        json!({ "version": 1, "partitions": [partition] }).to_string(),
+    )
+    .unwrap();
+    let tool = |line: &str| {
+        let line = format!(
+            "--bootstrap-server {bootstrap} --reassignment-json-file {} {line}",
+            plan.display()
+        );
+        kafka::run("kafka-reassign-partitions", &line.split(' ').collect::<Vec<_>>()).unwrap()
+    };
+    let rate = |rate: &str| {
+        let line = format!("config set broker:1 replica.alter.log.dirs.io.max.bytes.per.second={rate}");
+        millrace(&bootstrap, &line).unwrap();
+    };
+
+    rate("0");
+    tool("--execute");
+    produce(&bootstrap, 0);
+    let listed = kafka::run(
+        "kafka-log-dirs",
+        &["--bootstrap-server", &bootstrap, "--describe"],
+    )
+    .unwrap();
+    assert!(listed.contains(r#""isFuture":true"#), "{listed}");
+    cluster.restart(broker(1)).unwrap();
+    ask::everything_in_sync(&bootstrap, "orders", LIMIT).unwrap();
+    assert_eq!(lying_in(to), BTreeSet::new());
+    rate("1000000");
+    let logs_in = |directory: &Path| -> anyhow::Result<Vec<String>> {
+        let names = fs::read_dir(directory)?
+            .flatten()
+            .map(|it| it.file_name().to_string_lossy().into_owned());
+        Ok(names.filter(|name| name.starts_with("orders")).collect())
+    };
+    let moved = (vec![], vec!["orders-0".to_owned()]);
+    wait::until_equal("it has moved", LIMIT, moved, || {
+        Ok((logs_in(from)?, logs_in(to)?))
+    })
+    .unwrap();
+    let verified = tool("--verify");
+    assert!(
+        verified.contains("orders-0-1 completed successfully"),
+        "{verified}"
+    );
+
+    Connection::open(&cluster.address(broker(2)).unwrap())
+        .unwrap()
+        .elect(0, "orders", 0)
+        .unwrap();
+    let leader = || Ok(ask::partitions(&bootstrap, "orders")?.remove(0).leader);
+    wait::until_equal("its broker leads", LIMIT, 1, leader).unwrap();
+    produce(&bootstrap, 0);
+    assert_readable(&bootstrap, 0, RECORDS + 2);
+    cluster.expect_in_logs("the disk failed");
+    cluster.expect_in_logs("a log directory is offline");
+    fs::rename(to, cluster.folder().join("pulled out")).unwrap();
+    wait::until_equal("the other one leads", LIMIT, 2, leader).unwrap();
 }

@@ -7,6 +7,7 @@ mod certificates;
 mod chart;
 mod cli;
 mod clients;
+mod compaction;
 mod config;
 mod directories;
 mod examples;

@@ -10,6 +10,7 @@
 //! cargo show network                   six machines by TLS, certificates exchanged, clients served and refused; needs root
 //! cargo show kubernetes                StatefulSets under load while pods, volumes and machines go; needs a cluster to spare
 //! cargo show membership                controllers and brokers come and go under load; its last rows need such a cluster too
+//! cargo show compaction                topics that keep the newest value, by Apache Kafka's tools and beside it
 //! cargo show mutants                   every planted fault, with its judge
 //! cargo show sim --minutes N           the hunt lasts so long; under ten minutes it does not hold
 //! ```
@@ -18,7 +19,9 @@
 use std::process::ExitCode;
 
 use tests::enclosure;
-use tests::show::{Board, access, hosts, kubernetes, membership, mutants, network, path, sim, whole};
+use tests::show::{
+    Board, access, compaction, hosts, kubernetes, membership, mutants, network, path, sim, whole,
+};
 
 fn main() -> ExitCode {
     let mut words = std::env::args().skip(1);
@@ -46,6 +49,7 @@ fn main() -> ExitCode {
         ("path", None) => path::show(&mut board),
         ("whole", None) => whole::show(&mut board),
         ("access", None) => access::show(&mut board),
+        ("compaction", None) => compaction::show(&mut board),
         ("hosts", None) => hosts::show(&mut board),
         ("kubernetes", None) => kubernetes::show(&mut board),
         ("membership", None) => membership::show(&mut board),
@@ -76,7 +80,7 @@ fn enclosed(name: &str) -> ExitCode {
 
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
-    eprintln!("cargo show access|hosts|kubernetes|membership|network [--only PREFIX]…");
+    eprintln!("cargo show access|compaction|hosts|kubernetes|membership|network [--only PREFIX]…");
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show sim [--only PREFIX]… [--minutes N]");
     ExitCode::from(2)

@@ -70,6 +70,14 @@ const TOOLS: &[(&str, &str)] = &[
         "kafka-delete-records",
         "org.apache.kafka.tools.DeleteRecordsCommand",
     ),
+    (
+        "kafka-log-compaction-tester",
+        "org.apache.kafka.tools.LogCompactionTester",
+    ),
+    (
+        "connect-distributed",
+        "org.apache.kafka.connect.cli.ConnectDistributed",
+    ),
 ];
 
 /// Where what is fetched once is kept, outside the workspace.

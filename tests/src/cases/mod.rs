@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod admin;
+pub mod compaction;
 pub mod configs;
 pub mod deletions;
 pub mod elections;

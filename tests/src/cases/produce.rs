@@ -201,7 +201,7 @@ pub fn damage(cluster: &Cluster) -> Result<String> {
     Ok("3 damages refused, the leader epoch overwritten".to_owned())
 }
 
-/// BC-059, as far as nothing is compacted yet: a record without a key in a compacted topic is named, and none is stored.
+/// BC-059: a record without a key in a compacted topic is named, and none is stored.
 pub fn keyless(cluster: &Cluster) -> Result<String> {
     let name = "bc-059";
     let mut leader = topic(cluster, name, &[("cleanup.policy", "compact")])?;

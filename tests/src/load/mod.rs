@@ -2,6 +2,7 @@
 
 pub mod gaps;
 pub mod java;
+pub mod keyed;
 pub mod perf;
 pub mod read;
 pub mod trial;

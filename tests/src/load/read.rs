@@ -28,7 +28,12 @@ impl ClientContext for Quiet {
 
 impl rdkafka::consumer::ConsumerContext for Quiet {}
 
-fn consumer(access: &Access, topic: &str, partitions: i32) -> Result<BaseConsumer<Quiet>> {
+fn consumer(
+    access: &Access,
+    settings: &[(&str, &str)],
+    topic: &str,
+    partitions: i32,
+) -> Result<BaseConsumer<Quiet>> {
     let mut config = access.config();
     config
         .set("enable.auto.commit", "false")
@@ -41,6 +46,9 @@ fn consumer(access: &Access, topic: &str, partitions: i32) -> Result<BaseConsume
     config
         .set("reconnect.backoff.ms", "20")
         .set("reconnect.backoff.max.ms", "200");
+    for (key, value) in settings {
+        config.set(*key, *value);
+    }
     let consumer: BaseConsumer<Quiet> = config.create_with_context(Quiet)?;
     let mut list = TopicPartitionList::new();
     for partition in 0..partitions {
@@ -79,11 +87,22 @@ pub fn read_all(
 /// Gives every record of a topic with so many partitions, from the start of each partition to its end.
 pub fn each_record(
     access: impl Into<Access>,
+    all: (&str, i32),
+    limit: Duration,
+    take: impl FnMut(&BorrowedMessage<'_>) -> Result<()>,
+) -> Result<()> {
+    each_record_by(&access.into(), &[], all, limit, take)
+}
+
+/// The same by a client with these further settings.
+pub fn each_record_by(
+    access: &Access,
+    settings: &[(&str, &str)],
     (topic, partitions): (&str, i32),
     limit: Duration,
     mut take: impl FnMut(&BorrowedMessage<'_>) -> Result<()>,
 ) -> Result<()> {
-    let consumer = consumer(&access.into(), topic, partitions)?;
+    let consumer = consumer(access, settings, topic, partitions)?;
     let began = Instant::now();
     let mut ended = BTreeSet::new();
     while ended.len() < usize::try_from(partitions)? {
@@ -120,7 +139,7 @@ pub struct Tail {
 impl Tail {
     /// Starts reading every partition from its start.
     pub fn start(bootstrap: &str, topic: &str, partitions: i32, reader: Reader) -> Result<Tail> {
-        let consumer = consumer(&Access::from(bootstrap), topic, partitions)?;
+        let consumer = consumer(&Access::from(bootstrap), &[], topic, partitions)?;
         let over = Arc::new(AtomicBool::new(false));
         let ended = Arc::clone(&over);
         let thread = std::thread::Builder::new()

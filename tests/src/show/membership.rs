@@ -5,7 +5,7 @@ use sim::hunt::{Order, hunt};
 use sim::marks::Mark;
 use sim::plan::Limits;
 
-use super::sim::{cargo, no_failure};
+use super::sim::{line_of, no_failure};
 use super::{Board, at_least, kubernetes, mutants};
 use crate::cases::{moves, voters};
 use crate::conformance;
@@ -53,20 +53,6 @@ pub fn show(board: &mut Board) {
         mutants::rows(board, std::slice::from_ref(mutant));
     }
     kubernetes::membership(board);
-}
-
-/// The line with these words that some tests print.
-fn line_of(tests: &str, words: &str) -> Result<String> {
-    let said = cargo(
-        &["test", "--workspace"]
-            .into_iter()
-            .chain(tests.split(' '))
-            .collect::<Vec<_>>(),
-    )?;
-    said.lines()
-        .find(|line| line.contains(words))
-        .map(str::to_owned)
-        .context(said)
 }
 
 fn probes() -> Result<String> {

@@ -5,6 +5,7 @@
 #![allow(clippy::print_stdout, reason = "the rows are what the command is for")]
 
 pub mod access;
+pub mod compaction;
 pub mod hosts;
 pub mod kubernetes;
 pub mod membership;

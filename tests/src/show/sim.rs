@@ -184,6 +184,20 @@ pub(super) fn cargo(arguments: &[&str]) -> Result<String> {
     Ok(text)
 }
 
+/// The line with these words that some tests print.
+pub(super) fn line_of(tests: &str, words: &str) -> Result<String> {
+    let said = cargo(
+        &["test", "--workspace"]
+            .into_iter()
+            .chain(tests.split(' '))
+            .collect::<Vec<_>>(),
+    )?;
+    said.lines()
+        .find(|line| line.contains(words))
+        .map(str::to_owned)
+        .context(said)
+}
+
 pub(super) fn no_failure(found: &Hunt) -> Result<()> {
     let Some((seed, outcome)) = &found.failure else {
         return Ok(());
