@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tests::cases::groups;
+use tests::cases::{expiry, groups};
 use tests::cluster::Cluster;
 use tests::load::{Load, Plan};
 use tests::members::{Kind, Member, Place};
@@ -75,4 +75,14 @@ fn a_coordinator_that_was_killed_forgets_nothing() {
 #[test]
 fn a_commit_comes_back_as_clients_expect_it() {
     groups::told_as_committed(&smallest()).unwrap();
+}
+
+#[test]
+fn offsets_do_not_expire_while_they_may_be_in_use() {
+    expiry::not_while_in_use().unwrap();
+}
+
+#[test]
+fn offsets_and_groups_expire_by_the_times_in_the_log() {
+    expiry::by_the_times_in_the_log().unwrap();
 }

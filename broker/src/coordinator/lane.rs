@@ -8,13 +8,16 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
-use broker_core::group::{self, Effect, Post, Record, Reply, ReplyId, Request, Stamp, Unanswered, WriteId};
+use broker_core::group::{
+    self, Effect, Expired, Post, Record, Reply, ReplyId, Request, Stamp, Unanswered, WriteId,
+};
 use broker_core::produce::Acks;
 use broker_core::time::Moment;
 use host::Clock;
 use metadata::config::NodeConfig;
 use metadata::ids::{LeaderEpoch, PartitionIndex};
 use metadata::image::Image;
+use observe::Counter;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
@@ -26,6 +29,7 @@ use super::event::{Event, Listing};
 use super::load::{self, Plan};
 use super::writes::Following;
 use crate::essential;
+use crate::metrics::BrokerMetrics;
 use crate::seam;
 use crate::storage::event::Event as StorageEvent;
 use crate::storage::hosted::Hosted;
@@ -44,7 +48,7 @@ type Answer = oneshot::Sender<Result<Reply, Unanswered>>;
 ///
 /// # Errors
 /// When the system gives no thread.
-pub fn start(index: usize, config: &NodeConfig, clock: &Arc<dyn Clock>) -> std::io::Result<Sender<Event>> {
+pub fn start(index: usize, config: &NodeConfig, metrics: &BrokerMetrics) -> std::io::Result<Sender<Event>> {
     let (sender, events) = std::sync::mpsc::channel();
     let number = |key: &str| i32::try_from(config.integer(key)).unwrap_or(i32::MAX);
     let size = |key: &str| usize::try_from(config.integer(key)).unwrap_or(0);
@@ -54,9 +58,14 @@ pub fn start(index: usize, config: &NodeConfig, clock: &Arc<dyn Clock>) -> std::
         session_timeout_ms_max: number("group.max.session.timeout.ms"),
         members_max: size("group.max.size"),
         offset_metadata_units_max: size("offset.metadata.max.bytes"),
+        offsets_retention: Duration::from_secs(
+            60 * config.integer("offsets.retention.minutes").unsigned_abs(),
+        ),
+        expiry_interval: config.millis("offsets.retention.check.interval.ms"),
     };
     let lane = Lane {
-        clock: Arc::clone(clock),
+        clock: Arc::clone(&metrics.clock),
+        expirations: metrics.offset_expirations.clone(),
         runtime: Handle::current(),
         plan: Plan {
             settings,
@@ -79,6 +88,7 @@ pub fn start(index: usize, config: &NodeConfig, clock: &Arc<dyn Clock>) -> std::
 
 struct Lane {
     clock: Arc<dyn Clock>,
+    expirations: Counter,
     runtime: Handle,
     plan: Plan,
     codec: Codec,
@@ -96,6 +106,7 @@ struct Slot {
     waiting: HashMap<ReplyId, Answer>,
     /// What is to be appended.
     outgoing: Vec<(WriteId, Vec<Record>)>,
+    expirations: Counter,
 }
 
 impl Lane {
@@ -255,6 +266,7 @@ impl Lane {
                 post: Post::new(under, image),
                 waiting: HashMap::new(),
                 outgoing: Vec::new(),
+                expirations: self.expirations.clone(),
             },
         );
     }
@@ -299,6 +311,14 @@ impl Slot {
                         let _ = answer.send(Ok(reply));
                     }
                 }
+                Effect::Expired(Expired {
+                    group,
+                    offsets,
+                    with_group,
+                }) => {
+                    self.expirations.inc_by(offsets as u64);
+                    info!(group = group.as_str(), offsets, with_group, "offsets expire");
+                }
             }
         }
     }
@@ -310,7 +330,7 @@ fn listed(effect: Effect) -> Vec<group::Listed> {
             reply: Reply::List(groups),
             ..
         } => groups,
-        Effect::Append { .. } | Effect::Reply { .. } => Vec::new(),
+        Effect::Append { .. } | Effect::Reply { .. } | Effect::Expired(_) => Vec::new(),
     }
 }
 
@@ -344,7 +364,12 @@ fn batches(
             .iter()
             .map(|(key, value)| key.len() + value.as_ref().map_or(0, bytes::Bytes::len))
             .sum();
-        if 0 < builder.count() && BATCH_BYTES < builder.body_size() + size {
+        // Tombstones come by the thousand, in parts that must not grow together again.
+        let size_max = match encoded.iter().all(|(_, value)| value.is_none()) {
+            true => group::TOMBSTONES_BYTES_MAX,
+            false => BATCH_BYTES,
+        };
+        if 0 < builder.count() && size_max < builder.body_size() + size {
             let full = std::mem::replace(&mut builder, BatchBuilder::new(codec));
             done.push((full, std::mem::take(&mut writes)));
         }

@@ -11,7 +11,7 @@ use broker_core::fetch::Bound;
 use broker_core::group::{self, Committed, Settings, Shard};
 use bytes::Bytes;
 use metadata::ids::LeaderEpoch;
-use partition_log::{FirstBatch, LogFault, Offset, ReadError};
+use partition_log::{FirstBatch, LogFault, Offset, ReadError, ReadView};
 use tokio::sync::Notify;
 use tracing::{debug, error, info, warn};
 use wire::batch::{Batch, Batches};
@@ -57,7 +57,7 @@ pub async fn run(hosted: Arc<Hosted>, under: LeaderEpoch, plan: Plan, lane: Send
     let mut is_told = false;
     let read = loop {
         let reading = Arc::clone(&hosted);
-        match tokio::task::spawn_blocking(move || read(&reading, plan)).await {
+        match tokio::task::spawn_blocking(move || read(&reading.log, plan)).await {
             Ok(Err(Unreadable::Log(fault))) if fault.passes() => {
                 if !std::mem::replace(&mut is_told, true) {
                     warn!(partition = %hosted.name, %fault, "this machine ran short: loading the groups is tried again");
@@ -87,15 +87,16 @@ pub async fn run(hosted: Arc<Hosted>, under: LeaderEpoch, plan: Plan, lane: Send
     let _ = lane.send(Event::Loaded(hosted.id.index, under, loaded));
 }
 
-fn read(hosted: &Hosted, plan: Plan) -> Result<(Shard, Offset), Unreadable> {
+fn read(log: &ReadView, plan: Plan) -> Result<(Shard, Offset), Unreadable> {
     let mut shard = Shard::new(plan.settings);
-    let bounds = hosted.log.bounds();
+    let bounds = log.bounds();
     let end = seam::to_log(group::load_end(seam::facts(bounds)));
     let mut next = bounds.log_start;
     while next < end {
-        let slice = hosted.log.read(next, end, plan.read_bytes, FirstBatch::Whole);
+        let slice = log.read(next, end, plan.read_bytes, FirstBatch::Whole);
         let slice = match slice {
             Ok(Some(slice)) => slice,
+            // Compaction has left nothing of the rest.
             Ok(None) => break,
             // Retention has moved the start meanwhile.
             Err(ReadError::OffsetOutOfRange { log_start, .. }) if next < log_start => {
@@ -131,6 +132,10 @@ fn replay(shard: &mut Shard, batch: &Batch, from: Offset) -> Result<(), Unreadab
     let unreadable = |why: String| Unreadable::Record { at, why };
     // The log is read as it lies: what the disk has damaged since must not count as somebody's offset.
     batch.check().map_err(|error| unreadable(error.to_string()))?;
+    // Compaction may leave a header alone, which still names the codec that its records had.
+    if batch.header.record_count == 0 {
+        return Ok(());
+    }
     let mut records = batch
         .stream(BATCH_BYTES_MAX)
         .map_err(|error| unreadable(error.to_string()))?;
@@ -168,51 +173,4 @@ pub async fn committed_up_to(hosted: &Hosted, under: LeaderEpoch, end: Offset) -
 }
 
 #[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
-    use std::time::Duration;
-
-    use broker_core::group::{OffsetValue, Record};
-    use wire::batch::BatchBuilder;
-    use wire::codec::Codec;
-
-    use super::*;
-
-    fn shard() -> Shard {
-        Shard::new(Settings {
-            initial_rebalance_delay: Duration::ZERO,
-            session_timeout_ms_min: 1,
-            session_timeout_ms_max: 2,
-            members_max: 1,
-            offset_metadata_units_max: 1,
-        })
-    }
-
-    /// A damaged record would have counted: with another offset, or as another group's.
-    #[test]
-    fn a_batch_that_the_disk_has_damaged_is_not_read() {
-        let record = Record::Offset {
-            group: "g".into(),
-            topic: "t".into(),
-            partition: 0,
-            value: Some(OffsetValue::default()),
-        };
-        let (key, value) = codec::encode(&record).unwrap();
-        let mut builder = BatchBuilder::new(Codec::None);
-        builder.append(0, Some(&key), value.as_deref(), &[]);
-        let bytes = builder.build();
-
-        let mut groups = shard();
-        replay(&mut groups, &Batch::parse(&bytes).unwrap(), Offset(0)).unwrap();
-        assert_eq!(groups.group_count(), 1);
-
-        let mut damaged = bytes.to_vec();
-        let last = damaged.len() - 1;
-        damaged[last - 10] ^= 4;
-        let batch = Batch::parse(&Bytes::from(damaged)).unwrap();
-        assert!(matches!(
-            replay(&mut shard(), &batch, Offset(0)),
-            Err(Unreadable::Record { at: 0, .. })
-        ));
-    }
-}
+mod tests;

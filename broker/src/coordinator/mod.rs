@@ -18,11 +18,9 @@ mod topic;
 pub mod watch;
 mod writes;
 
-use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
 use broker_core::group::{self, Reply, Request};
-use host::Clock;
 use metadata::config::NodeConfig;
 use metadata::ids::{BrokerId, PartitionIndex};
 use metadata::image::Image;
@@ -32,6 +30,7 @@ pub use broker_core::group::{OFFSETS, Unanswered, place_of};
 pub use topic::offsets_topic;
 
 use self::event::{Event, Listing};
+use crate::metrics::BrokerMetrics;
 
 /// The most lanes. Decisions take microseconds; more lanes would only wait for the storage.
 const LANES_MAX: usize = 4;
@@ -46,9 +45,9 @@ impl Coordinators {
     ///
     /// # Errors
     /// When the system gives no thread.
-    pub fn start(config: &NodeConfig, clock: &Arc<dyn Clock>) -> std::io::Result<Coordinators> {
+    pub fn start(config: &NodeConfig, metrics: &BrokerMetrics) -> std::io::Result<Coordinators> {
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get);
-        let started = (0..cores.min(LANES_MAX)).map(|index| lane::start(index, config, clock));
+        let started = (0..cores.min(LANES_MAX)).map(|index| lane::start(index, config, metrics));
         Ok(Coordinators {
             lanes: started.collect::<std::io::Result<_>>()?,
         })

@@ -41,6 +41,8 @@ pub struct BrokerMetrics {
     pub denials: Denials,
     /// Times at which the controller fenced this broker.
     pub fenced: Counter,
+    /// Committed offsets whose time was over.
+    pub offset_expirations: Counter,
 }
 
 /// Changes of in-sync sets.
@@ -95,6 +97,10 @@ impl BrokerMetrics {
             fenced: metrics.counter(
                 "millrace_broker_fenced_total",
                 "Times at which the controller fenced this broker while it served.",
+            ),
+            offset_expirations: metrics.counter(
+                "kafka_server_group_coordinator_metrics_offset_expiration_count_total",
+                "Committed offsets that expired.",
             ),
             metrics,
         })

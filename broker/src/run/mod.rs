@@ -140,7 +140,7 @@ async fn live(
     };
     watch.health.recovers(Arc::clone(dirs.recovery()));
     let endpoints = endpoints(&settings, &bound, own_name.await.as_deref());
-    let coordinators = match Coordinators::start(&config, &clock) {
+    let coordinators = match Coordinators::start(&config, &watch.metrics) {
         Ok(coordinators) => coordinators,
         Err(error) => return Ending::Failed(format!("no threads: {error}")),
     };

@@ -140,6 +140,8 @@ pub fn broker_config(plan: &Plan, id: i32) -> Config {
                 session_timeout_ms_max: 60_000,
                 members_max: 100,
                 offset_metadata_units_max: 4096,
+                offsets_retention: Duration::from_secs(7 * 24 * 3600),
+                expiry_interval: Duration::from_secs(600),
             },
             patience: groups.patience,
             seed: plan.seed,

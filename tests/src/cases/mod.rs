@@ -9,6 +9,7 @@ pub mod compaction;
 pub mod configs;
 pub mod deletions;
 pub mod elections;
+pub mod expiry;
 pub mod fetch;
 pub mod frames;
 pub mod groups;

@@ -5,12 +5,12 @@ use anyhow::{Context, Result, ensure};
 use super::Connection;
 use super::bytes::{Reader, Writer};
 
-const OFFSET_COMMIT: i16 = 8;
+pub(super) const OFFSET_COMMIT: i16 = 8;
 const OFFSET_FETCH: i16 = 9;
 const FIND_COORDINATOR: i16 = 10;
-const JOIN_GROUP: i16 = 11;
+pub(super) const JOIN_GROUP: i16 = 11;
 const HEARTBEAT: i16 = 12;
-const SYNC_GROUP: i16 = 14;
+pub(super) const SYNC_GROUP: i16 = 14;
 
 /// A committed offset as one broker tells it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

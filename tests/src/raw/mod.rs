@@ -7,6 +7,7 @@ pub mod admin;
 pub mod batch;
 pub mod bytes;
 pub mod groups;
+pub mod members;
 pub mod requests;
 
 use std::io::{ErrorKind, Read, Write};

@@ -2,10 +2,10 @@
 
 use super::classic::{Group, Member, State};
 use super::names::ReplyId;
-use super::record::Record;
 use super::refusal::Refusal;
 use super::reply::{Described, DescribedMember, Listed, Reply};
-use super::work::{Then, Work};
+use super::tombstones;
+use super::work::Work;
 
 impl Group {
     /// What it is. Members' own words and the protocol are shown while it is stable.
@@ -43,18 +43,10 @@ impl Group {
             work.reply(to, Reply::Delete(Err(Refusal::NonEmptyGroup)));
             return;
         }
-        let offset = |(topic, partition): &(super::names::TopicName, i32)| Record::Offset {
-            group: self.id.clone(),
-            topic: topic.clone(),
-            partition: *partition,
-            value: None,
-        };
-        let mut tombstones: Vec<Record> = self.offsets.keys().map(offset).collect();
-        tombstones.push(Record::Group {
-            group: self.id.clone(),
-            value: None,
-        });
-        work.append(tombstones, Then::Rest);
+        let keys = self.offsets.keys();
+        let offsets = keys.map(|(topic, partition)| (self.id.clone(), topic.clone(), *partition));
+        let group = tombstones::of_group(self.id.clone());
+        tombstones::append(work, offsets.map(tombstones::of_offset).chain([group]).collect());
         work.reply_when_written(to, Reply::Delete(Ok(())));
     }
 }

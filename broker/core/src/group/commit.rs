@@ -10,11 +10,8 @@ use super::record::{OffsetValue, Record};
 use super::refusal::Refusal;
 use super::reply::{FetchedTopic, Reply};
 use super::request::{Commit, CommittedOffset, Fetch};
-use super::subscription;
 use super::work::{Settings, Then, Work};
-
-/// Tombstones that are written together when a topic is gone.
-const TOMBSTONES_MAX: usize = 1000;
+use super::{subscription, tombstones};
 
 impl Group {
     /// Whether this commit may be made (G-45).
@@ -128,7 +125,7 @@ pub(super) fn delete(
     if group.state != State::Empty && group.protocol_type != subscription::CONSUMER {
         return Err(Refusal::NonEmptyGroup);
     }
-    let (read, pending) = (subscription::of(group), pending(work));
+    let (read, pending) = (subscription::of(group), tombstones::pending(work));
     let mut gone = BTreeSet::new();
     let judge = |place: (TopicName, i32)| {
         if read
@@ -144,9 +141,7 @@ pub(super) fn delete(
         Ok(())
     };
     let results = partitions.into_iter().map(judge).collect();
-    if !gone.is_empty() {
-        work.append(gone.into_iter().map(tombstone).collect(), Then::Rest);
-    }
+    tombstones::append(work, gone.into_iter().map(tombstones::of_offset).collect());
     Ok(results)
 }
 
@@ -158,48 +153,19 @@ pub(super) fn forget_topics<'a>(
     gone: &BTreeSet<TopicId>,
 ) {
     let is_gone = |value: &OffsetValue| value.topic.is_some_and(|topic| gone.contains(&topic));
-    let pending = pending(work);
-    let mut tombstones: Vec<Record> = Vec::new();
+    let pending = tombstones::pending(work);
+    let mut gone_offsets: Vec<Record> = Vec::new();
     for group in groups {
         for ((topic, partition), held) in &group.offsets {
             let key = (group.id.clone(), topic.clone(), *partition);
             if is_gone(held) && !pending.contains_key(&key) {
-                tombstones.push(tombstone(key));
+                gone_offsets.push(tombstones::of_offset(key));
             }
         }
     }
     let lost = pending
         .into_iter()
         .filter(|(_, value)| value.as_ref().is_some_and(is_gone));
-    tombstones.extend(lost.map(|(key, _)| tombstone(key)));
-    while !tombstones.is_empty() {
-        let rest = tombstones.split_off(tombstones.len().min(TOMBSTONES_MAX));
-        work.append(std::mem::replace(&mut tombstones, rest), Then::Rest);
-    }
-}
-
-type Key = (GroupId, TopicName, i32);
-
-/// The newest of what is being written for each key.
-fn pending(work: &Work<'_>) -> BTreeMap<Key, Option<OffsetValue>> {
-    let records = work.writes.queue.iter().flat_map(|write| &write.records);
-    let offsets = records.filter_map(|record| match record {
-        Record::Offset {
-            group,
-            topic,
-            partition,
-            value,
-        } => Some(((group.clone(), topic.clone(), *partition), value.clone())),
-        Record::Group { .. } => None,
-    });
-    offsets.collect()
-}
-
-fn tombstone((group, topic, partition): Key) -> Record {
-    Record::Offset {
-        group,
-        topic,
-        partition,
-        value: None,
-    }
+    gone_offsets.extend(lost.map(|(key, _)| tombstones::of_offset(key)));
+    tombstones::append(work, gone_offsets);
 }

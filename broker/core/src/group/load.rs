@@ -2,7 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use metadata::ids::TopicId;
+use metadata::image::Image;
+use metadata::uuid::Uuid;
+
 use super::classic::{Group, Member, State};
+use super::expiry;
 use super::names::{GroupId, MemberId, Stamp};
 use super::record::{GroupValue, MemberValue, Record};
 use super::request::{Client, Protocol};
@@ -10,7 +15,8 @@ use super::shard::Shard;
 use crate::mutants::{Mutant, is_selected};
 
 impl Shard {
-    /// Takes in a record from the log, before anybody is served. Records come in the order of the log.
+    /// Takes in a record from the log, before anybody is served. Records come in the order of the log. Compaction leaves
+    /// only the last of each key, so none may count on another: a group's may stand anywhere among those of its offsets.
     pub fn replay(&mut self, record: Record) {
         match record {
             Record::Offset { .. } if is_selected(Mutant::OffsetsNotLoaded) => {}
@@ -39,7 +45,8 @@ impl Shard {
         }
     }
 
-    /// Everything is read, and the leader begins to serve: members have a whole session to come back (G-24).
+    /// Everything is read, and the leader begins to serve: members have a whole session to come back (G-24). Nothing
+    /// expires at once either, for no record tells of those who were just joining.
     pub fn begin(&mut self, at: Stamp) {
         let mut out = Vec::new();
         let mut work = self.around.work(&mut out, at);
@@ -47,6 +54,18 @@ impl Shard {
             for member in group.members.keys() {
                 group.heard(&mut work, member);
             }
+        }
+        expiry::look_later(&mut work);
+    }
+
+    /// An offset with an end of its own is written without the id of its topic (G-48). It gets that of the topic which has
+    /// the name, or one that no topic has, so that it goes with its topic like any other (G-56).
+    pub(super) fn identify_topics(&mut self, image: &Image) {
+        for ((name, _), value) in self.groups.values_mut().flat_map(|group| &mut group.offsets) {
+            value.topic.get_or_insert_with(|| {
+                let named = image.topic_named(name.as_str());
+                named.map_or(TopicId(Uuid::ZERO), |topic| topic.id)
+            });
         }
     }
 

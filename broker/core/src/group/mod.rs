@@ -15,6 +15,7 @@
 mod admin;
 mod classic;
 mod commit;
+mod expiry;
 mod load;
 mod names;
 mod place;
@@ -28,6 +29,7 @@ mod subscription;
 #[cfg(test)]
 mod tests;
 mod timers;
+mod tombstones;
 mod work;
 
 pub use classic::State;
@@ -46,4 +48,5 @@ pub use request::{
     Request, Stability, Sync,
 };
 pub use shard::Shard;
-pub use work::{Effect, Event, Outcome, Settings};
+pub use tombstones::TOMBSTONES_BYTES_MAX;
+pub use work::{Effect, Event, Expired, Outcome, Settings};

@@ -88,6 +88,7 @@ impl Post {
             self.stage = Stage::Broken;
             return Vec::new();
         };
+        shard.identify_topics(image);
         shard.begin(at);
         let is_gone = |topic: &TopicId| gone.contains(topic) || !image.topics.contains_key(topic);
         let gone: BTreeSet<TopicId> = shard.topics().into_iter().filter(is_gone).collect();

@@ -28,6 +28,15 @@ pub enum Record {
     },
 }
 
+impl Record {
+    /// Whose it is.
+    #[must_use]
+    pub fn group(&self) -> &GroupId {
+        let (Self::Group { group, .. } | Self::Offset { group, .. }) = self;
+        group
+    }
+}
+
 /// A classic group at the end of a rebalance, or without members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupValue {

@@ -6,13 +6,13 @@ use std::time::Duration;
 use metadata::ids::TopicId;
 
 use super::classic::{Group, without_repetitions};
-use super::commit;
 use super::names::{GroupId, ReplyId, Stamp, WriteId};
 use super::refusal::Refusal;
 use super::reply::Reply;
 use super::request::{Commit, Fetch, Join, Request, Stability};
 use super::timers::{Timer, Timers};
 use super::work::{Around, Effect, Event, Outcome, Settings, Then, Write, Writes};
+use super::{commit, expiry};
 use crate::time::Moment;
 
 /// The groups of one partition of `__consumer_offsets`, on the broker that leads it.
@@ -176,15 +176,18 @@ impl Shard {
     fn tick(&mut self, out: &mut Vec<Effect>, at: Stamp) {
         while let Some(timer) = self.around.timers.due(at.now) {
             let mut work = self.around.work(out, at);
-            let (Timer::Session(name, _) | Timer::Join(name) | Timer::Sync(name)) = &timer;
-            let name = name.clone();
-            let Some(group) = self.groups.get_mut(&name) else {
+            let (Timer::Session(name, _) | Timer::Join(name) | Timer::Sync(name)) = &timer else {
+                expiry::look(&mut work, self.groups.values());
                 continue;
             };
-            match timer {
-                Timer::Session(_, member) => group.session_is_over(&mut work, &member),
+            let Some(group) = self.groups.get_mut(name) else {
+                continue;
+            };
+            match &timer {
+                Timer::Session(_, member) => group.session_is_over(&mut work, member),
                 Timer::Join(_) => group.join_time_is_over(&mut work),
                 Timer::Sync(_) => group.sync_time_is_over(&mut work),
+                Timer::Expiry => {}
             }
         }
     }
@@ -218,7 +221,7 @@ impl Shard {
         let (then, replies) = (write.then.take(), std::mem::take(&mut write.replies));
         refuse(out, replies, why);
         if let Some(then) = then {
-            self.go_on(out, at, then, Err(why));
+            self.go_on(out, at, id, then, Err(why));
         }
     }
 
@@ -239,7 +242,7 @@ impl Shard {
             Err(why) => refuse(out, write.replies, why),
         }
         if let Some(then) = write.then {
-            self.go_on(out, at, then, result);
+            self.go_on(out, at, write.id, then, result);
         }
         for (to, fetch) in write.followers {
             self.fetch(
@@ -253,17 +256,31 @@ impl Shard {
         }
     }
 
-    fn go_on(&mut self, out: &mut Vec<Effect>, at: Stamp, then: Then, result: Result<(), Refusal>) {
+    fn go_on(
+        &mut self,
+        out: &mut Vec<Effect>,
+        at: Stamp,
+        id: WriteId,
+        then: Then,
+        result: Result<(), Refusal>,
+    ) {
         let mut work = self.around.work(out, at);
         let name = match &then {
             Then::Rest => return,
+            Then::More => {
+                // Whoever asked must not hear that all is done because the rest of it is.
+                if let (Err(why), Some(last)) = (result, work.writes.last_part(id)) {
+                    refuse(work.out, std::mem::take(&mut last.replies), why);
+                }
+                return;
+            }
             Then::Begin(group) | Then::Assign { group, .. } | Then::Replace { group, .. } => group.clone(),
         };
         let Some(group) = self.groups.get_mut(&name) else {
             return;
         };
         match (then, result) {
-            (Then::Rest, _) | (Then::Begin(_), Ok(())) => {}
+            (Then::Rest | Then::More, _) | (Then::Begin(_), Ok(())) => {}
             (Then::Begin(_), Err(why)) => group.not_begun(&mut work, why),
             (
                 Then::Assign {

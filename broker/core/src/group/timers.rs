@@ -15,6 +15,8 @@ pub(super) enum Timer {
     Join(GroupId),
     /// Members had their time to ask for their assignment.
     Sync(GroupId),
+    /// It is time to look for offsets and groups that have expired.
+    Expiry,
 }
 
 /// All timers of a shard.

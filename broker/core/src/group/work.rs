@@ -27,6 +27,10 @@ pub struct Settings {
     pub members_max: usize,
     /// `offset.metadata.max.bytes`, which counts UTF-16 units (G-47).
     pub offset_metadata_units_max: usize,
+    /// `offsets.retention.minutes`
+    pub offsets_retention: Duration,
+    /// `offsets.retention.check.interval.ms`; longer than nothing.
+    pub expiry_interval: Duration,
 }
 
 /// Something that happened.
@@ -59,6 +63,19 @@ pub enum Effect {
         /// What.
         reply: Reply,
     },
+    /// Tell the operator.
+    Expired(Expired),
+}
+
+/// What of a group has had its time, and is being written away.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Expired {
+    /// Whose.
+    pub group: GroupId,
+    /// How many offsets.
+    pub offsets: usize,
+    /// The group itself goes too.
+    pub with_group: bool,
 }
 
 /// What became of a write.
@@ -77,6 +94,8 @@ pub enum Outcome {
 pub(super) enum Then {
     /// Nothing.
     Rest,
+    /// The next write goes on with the same decision, and the last of them carries its answer.
+    More,
     /// A group is new.
     Begin(GroupId),
     /// The leader has assigned.
@@ -128,6 +147,12 @@ impl Writes {
             outcome: None,
         });
         self.last
+    }
+
+    /// The write that ends the decision which this one is a part of.
+    pub fn last_part(&mut self, id: WriteId) -> Option<&mut Write> {
+        let mut behind = self.queue.iter_mut().filter(|write| id.0 < write.id.0);
+        behind.find(|write| write.then != Some(Then::More))
     }
 
     /// A write by its name.

@@ -220,6 +220,7 @@ impl Broker {
                         answers.push((place, told(by, under, asked, reply, out)));
                     }
                 }
+                Effect::Expired(_) => {}
             }
         }
         if was_idle && !slot.outgoing.is_empty() {
@@ -465,7 +466,6 @@ impl Broker {
     }
 }
 
-/// Reads the log of a post up to where it must be committed; nothing if it cannot be read.
 /// Why a log was not read to its end.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Unread {
@@ -475,6 +475,7 @@ enum Unread {
     Damaged,
 }
 
+/// Reads the log of a post up to where it must be committed.
 fn read(hosted: &Hosted, settings: Settings) -> Result<Loading, Unread> {
     let (view, bounds) = (hosted.log.view(), hosted.log.bounds());
     let end = group::load_end(LogFacts {
@@ -487,7 +488,10 @@ fn read(hosted: &Hosted, settings: Settings) -> Result<Loading, Unread> {
         let slice = view.read(from, to_log(end), u32::MAX, FirstBatch::Whole);
         let slice = match slice {
             Err(ReadError::Fault(LogFault::Io { .. })) => return Err(Unread::Disk),
-            slice => slice.ok().flatten().ok_or(Unread::Damaged)?,
+            Err(_) => return Err(Unread::Damaged),
+            // Compaction has left nothing of the rest.
+            Ok(None) => break,
+            Ok(Some(slice)) => slice,
         };
         let bytes = slice.read().map_err(|_| Unread::Disk)?;
         from = replay(bytes.into(), &mut shard).ok_or(Unread::Damaged)?;
@@ -500,12 +504,15 @@ fn replay(bytes: Bytes, shard: &mut Shard) -> Option<partition_log::Offset> {
     let mut end = None;
     for batch in Batches::new(bytes) {
         let batch = batch.ok().filter(|batch| batch.check().is_ok())?;
+        end = Some(partition_log::Offset(batch.header.last_offset() + 1));
+        if batch.header.record_count == 0 {
+            continue;
+        }
         let body = batch.body(BODY_BYTES_MAX).ok()?;
         for record in batch.records(&body) {
             let record = record.ok()?;
             shard.replay(group_log::decode(record.key?, record.value)?);
         }
-        end = Some(partition_log::Offset(batch.header.last_offset() + 1));
     }
     end
 }

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use metadata::ids::TopicId;
 
 use crate::group::{
-    Client, Commit, CommittedOffset, Described, Effect, Event, Fetch, FetchTopic, Generation, Heartbeat,
-    Join, JoinAbilities, Joined, Leave, NotJoined, Outcome, Protocol, Record, Refusal, Reply, ReplyId,
-    Request, Settings, Shard, Stability, Stamp, Sync, WriteId,
+    Client, Commit, CommittedOffset, Described, Effect, Event, Expired, Fetch, FetchTopic, Generation,
+    Heartbeat, Join, JoinAbilities, Joined, Leave, NotJoined, Outcome, Protocol, Record, Refusal, Reply,
+    ReplyId, Request, Settings, Shard, Stability, Stamp, Sync, WriteId,
 };
 use crate::time::Moment;
 
@@ -34,6 +34,8 @@ pub fn settings() -> Settings {
         session_timeout_ms_max: 1_800_000,
         members_max: 10,
         offset_metadata_units_max: 8,
+        offsets_retention: Duration::from_secs(7 * 24 * 3600),
+        expiry_interval: Duration::from_secs(600),
     }
 }
 
@@ -46,25 +48,31 @@ pub struct Bench {
     pub pending: Vec<(WriteId, Vec<Record>)>,
     /// Committed.
     pub log: Vec<Record>,
+    /// What the operator was told.
+    pub expired: Vec<Expired>,
 }
 
 impl Bench {
     pub fn new(settings: Settings) -> Bench {
-        Bench {
-            shard: Shard::new(settings),
-            now: Moment::START,
-            next: 0,
-            answers: BTreeMap::new(),
-            pending: Vec::new(),
-            log: Vec::new(),
-        }
+        Bench::after(settings, &[], Moment::START)
     }
 
     /// A shard that has read this log, some time later.
     pub fn successor(&self) -> Bench {
-        let mut bench = Bench::new(settings());
-        bench.now = self.now;
-        for record in &self.log {
+        Bench::after(self.shard.around.settings, &self.log, self.now)
+    }
+
+    fn after(settings: Settings, log: &[Record], now: Moment) -> Bench {
+        let mut bench = Bench {
+            shard: Shard::new(settings),
+            now,
+            next: 0,
+            answers: BTreeMap::new(),
+            pending: Vec::new(),
+            log: Vec::new(),
+            expired: Vec::new(),
+        };
+        for record in log {
             bench.shard.replay(record.clone());
         }
         bench.shard.begin(bench.stamp());
@@ -82,6 +90,7 @@ impl Bench {
         for effect in self.shard.step(event, self.stamp()) {
             match effect {
                 Effect::Append { write, records } => self.pending.push((write, records)),
+                Effect::Expired(expired) => self.expired.push(expired),
                 Effect::Reply { to, reply } => {
                     assert!(
                         self.answers.insert(to, reply).is_none(),

@@ -2,6 +2,8 @@
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 mod bench;
+mod compacted;
+mod expiry;
 mod membership;
 mod offsets;
 mod post;

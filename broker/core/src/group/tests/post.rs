@@ -76,6 +76,30 @@ fn offsets_of_topics_that_are_gone_by_then_are_forgotten() {
     assert_eq!(load(&Arc::default(), &[]), 1, "it had gone before");
 }
 
+/// The record of an offset with an end of its own has no place for the topic's id.
+#[test]
+fn an_offset_that_knows_its_topic_by_name_alone_goes_with_it() {
+    let load = |image: Image| {
+        let mut bench = Bench::new(settings());
+        let mut request = commit(0, 7);
+        request.offsets[0].topic = "orders".into();
+        bench.ask(Request::Commit(request));
+        bench.written();
+        let mut post = Post::new(LeaderEpoch(3), Arc::new(image));
+        let writes = post.loaded(Some(Box::new(bench.successor().shard)), Stamp::default());
+        (post, writes.len())
+    };
+    assert_eq!(load(cluster(1)).1, 1, "it had gone before");
+
+    let (mut post, writes) = load(with_orders(cluster(1), &[&[1]]));
+    assert_eq!(writes, 0, "it is there");
+    assert_eq!(
+        post.topics_deleted(&BTreeSet::from([TOPIC]), Stamp::default())
+            .len(),
+        1
+    );
+}
+
 #[test]
 fn a_leadership_speaks_for_its_own_log_alone() {
     let view = |epoch, serving| View {

@@ -1,0 +1,61 @@
+//! A log says the same after compaction, however far that has come.
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+
+use super::bench::settings;
+use crate::group::classic::Group;
+use crate::group::{Generation, GroupValue, MemberValue, OffsetValue, Record, Shard};
+
+/// Key 0 is the group's own, the others are partitions; a value of 0 is a tombstone.
+type Written = (i32, i32);
+
+fn record((key, value): Written) -> Record {
+    let value = Some(value).filter(|value| *value != 0);
+    let group = |value: i32| GroupValue {
+        generation: Generation(value),
+        since_ms: Some(value.into()),
+        members: (0..value % 2).map(|_| MemberValue::default()).collect(),
+        ..GroupValue::default()
+    };
+    let offset = |value: i32| OffsetValue {
+        offset: value.into(),
+        ..OffsetValue::default()
+    };
+    match key {
+        0 => Record::Group {
+            group: "g".into(),
+            value: value.map(group),
+        },
+        partition => Record::Offset {
+            group: "g".into(),
+            topic: "t".into(),
+            partition,
+            value: value.map(offset),
+        },
+    }
+}
+
+/// The group, unless it has neither a record nor an offset: such a one goes at the next look, if it is there at all.
+fn loaded(log: &[Written]) -> Option<Group> {
+    let mut shard = Shard::new(settings());
+    log.iter().for_each(|written| shard.replay(record(*written)));
+    let group = shard.groups.remove("g");
+    group.filter(|group| group.generation != Generation(0) || !group.offsets.is_empty())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn compaction_changes_no_group(log in vec((0..3, 0..4), 0..12), clean in 0..12_usize) {
+        let (head, tail) = log.split_at(clean.min(log.len()));
+        let is_last = |at: &usize| head[at + 1..].iter().all(|later| later.0 != head[*at].0);
+        let mut kept: Vec<Written> = (0..head.len()).filter(is_last).map(|at| head[at]).collect();
+        prop_assert_eq!(loaded(&[&kept, tail].concat()), loaded(&log));
+
+        kept.retain(|(_, value)| *value != 0);
+        prop_assert_eq!(loaded(&[&kept, tail].concat()), loaded(&log), "without its tombstones");
+    }
+}

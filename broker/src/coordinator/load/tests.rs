@@ -1,0 +1,183 @@
+//! Logs as a disk or compaction may leave them.
+#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+
+use std::path::Path;
+
+use broker_core::group::{
+    self, Effect, Fetch, GroupValue, OffsetValue, Record, Reply, ReplyId, Request, Stability, Stamp,
+};
+use host::{Disk as _, SeededEntropy, SimDisk, WallMs};
+use partition_log::{Log, LogConfig, LogHost, Opening};
+use wire::batch::{BatchBuilder, BatchHeader, HEADER_SIZE, seal};
+use wire::codec::Codec;
+
+use super::*;
+
+const SETTINGS: Settings = Settings {
+    initial_rebalance_delay: Duration::ZERO,
+    session_timeout_ms_min: 1,
+    session_timeout_ms_max: 2,
+    members_max: 1,
+    offset_metadata_units_max: 1,
+    offsets_retention: Duration::MAX,
+    expiry_interval: Duration::MAX,
+};
+
+/// The bit that says when the tombstones of a batch may go.
+const DELETE_HORIZON: i16 = 1 << 6;
+
+fn offset(partition: i32, offset: Option<i64>) -> Record {
+    Record::Offset {
+        group: "g".into(),
+        topic: "t".into(),
+        partition,
+        value: offset.map(|offset| OffsetValue {
+            offset,
+            ..OffsetValue::default()
+        }),
+    }
+}
+
+fn group(name: &str, value: Option<GroupValue>) -> Record {
+    Record::Group {
+        group: name.into(),
+        value,
+    }
+}
+
+/// What compaction has left of a batch of ten records, each at its place in it.
+fn cleaned(base: i64, codec: Codec, left: &[(i32, Record)]) -> Vec<u8> {
+    let mut builder = BatchBuilder::new(codec).base_offset(base).leader_epoch(0);
+    for (delta, record) in left {
+        let (key, value) = codec::encode(record).unwrap();
+        builder.append_at(*delta, 0, Some(&key), value.as_deref(), &[]);
+    }
+    let mut bytes = builder.build().to_vec();
+    if left.is_empty() {
+        bytes.truncate(HEADER_SIZE);
+    }
+    // Its length, without what stands before that, and its last offset.
+    let length = i32::try_from(bytes.len() - 12).unwrap();
+    bytes[8..12].copy_from_slice(&length.to_be_bytes());
+    bytes[23..27].copy_from_slice(&9_i32.to_be_bytes());
+    let mut header = BatchHeader::parse(&bytes).unwrap();
+    header.attributes.0 |= DELETE_HORIZON;
+    bytes[..HEADER_SIZE].copy_from_slice(&header.to_bytes());
+    seal(&mut bytes);
+    bytes
+}
+
+/// The log of these segments, each with its base offset.
+fn log_of(segments: &[(i64, Vec<u8>)]) -> Log {
+    let (disk, dir) = (SimDisk::new(), Path::new("/logs/__consumer_offsets-0"));
+    disk.create_dir_all(dir).unwrap();
+    for (base, bytes) in segments {
+        // An empty segment counts only with indexes beside it.
+        for (kind, bytes) in [("log", &bytes[..]), ("index", &[]), ("timeindex", &[])] {
+            host::replace_file(&disk, &dir.join(format!("{base:020}.{kind}")), bytes).unwrap();
+        }
+    }
+    let host = LogHost {
+        disk: Arc::new(disk),
+        entropy: Arc::new(SeededEntropy::new(1)),
+    };
+    let opening = Opening {
+        recover_from: None,
+        log_start: Offset(0),
+        high_watermark: Offset(0),
+    };
+    Log::open(&host, dir, LogConfig::default(), opening, WallMs(0))
+        .unwrap()
+        .0
+}
+
+/// Partitions and offsets of the group `g`.
+fn committed(shard: &mut Shard) -> Vec<(i32, i64)> {
+    let all = Request::Fetch(Fetch {
+        group: "g".into(),
+        topics: None,
+        stability: Stability::Any,
+    });
+    match &shard.step(group::Event::Asked(ReplyId(0), all), Stamp::default())[..] {
+        [
+            Effect::Reply {
+                reply: Reply::Fetch(topics),
+                ..
+            },
+        ] => {
+            let partitions = topics.iter().flat_map(|topic| &topic.partitions);
+            partitions
+                .map(|(index, value)| (*index, value.as_ref().unwrap().offset))
+                .collect()
+        }
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_compacted_log_is_read_to_its_end_in_pieces_of_any_size() {
+    let first = [(2, offset(0, Some(5))), (7, offset(1, Some(6)))];
+    let tombstones = [(0, offset(9, None)), (4, group("gone", None))];
+    let last = [
+        (1, group("g", Some(GroupValue::default()))),
+        (3, offset(1, None)),
+        (5, offset(2, Some(7))),
+    ];
+    let log = log_of(&[
+        (0, Vec::new()),
+        (
+            20,
+            [cleaned(30, Codec::None, &first), cleaned(50, Codec::None, &[])].concat(),
+        ),
+        (70, Vec::new()),
+        (
+            80,
+            [
+                cleaned(80, Codec::Gzip, &[]),
+                cleaned(90, Codec::Gzip, &tombstones),
+            ]
+            .concat(),
+        ),
+        (120, cleaned(130, Codec::Lz4, &last)),
+        (200, Vec::new()),
+    ]);
+
+    for read_bytes in [1, 100, 200, u32::MAX] {
+        let plan = Plan {
+            settings: SETTINGS,
+            read_bytes,
+        };
+        let (mut shard, end) = read(&log.view(), plan).unwrap();
+
+        assert_eq!((end, shard.group_count()), (Offset(200), 1));
+        assert_eq!(committed(&mut shard), [(0, 5), (2, 7)]);
+    }
+}
+
+/// A damaged record would have counted: with another offset, or as another group's.
+#[test]
+fn a_batch_that_the_disk_has_damaged_is_not_read() {
+    let record = Record::Offset {
+        group: "g".into(),
+        topic: "t".into(),
+        partition: 0,
+        value: Some(OffsetValue::default()),
+    };
+    let (key, value) = codec::encode(&record).unwrap();
+    let mut builder = BatchBuilder::new(Codec::None);
+    builder.append(0, Some(&key), value.as_deref(), &[]);
+    let bytes = builder.build();
+
+    let mut groups = Shard::new(SETTINGS);
+    replay(&mut groups, &Batch::parse(&bytes).unwrap(), Offset(0)).unwrap();
+    assert_eq!(groups.group_count(), 1);
+
+    let mut damaged = bytes.to_vec();
+    let last = damaged.len() - 1;
+    damaged[last - 10] ^= 4;
+    let batch = Batch::parse(&Bytes::from(damaged)).unwrap();
+    assert!(matches!(
+        replay(&mut Shard::new(SETTINGS), &batch, Offset(0)),
+        Err(Unreadable::Record { at: 0, .. })
+    ));
+}
