@@ -19,6 +19,7 @@ mod membership;
 mod metrics;
 mod pods;
 mod positions;
+mod racks;
 mod readiness;
 mod rules;
 mod up;

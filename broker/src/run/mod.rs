@@ -17,7 +17,7 @@ mod start;
 use std::sync::Arc;
 
 use host::{Clock, Ending, Entropy, OsClock, OsDisk, OsEntropy};
-use metadata::config::{BrokerSettings, NodeConfig};
+use metadata::config::{BrokerSettings, NodeConfig, ReplicaSelector};
 use net::Bound;
 use observe::{Signals, Watched};
 use partition_log::{DirOwner, LogHost};
@@ -46,6 +46,13 @@ pub fn run(config: NodeConfig) -> Ending {
         warn!("{warning}");
     }
     expect_named_brokers(&settings);
+    if let ReplicaSelector::Unknown(class) = &settings.replica_selector {
+        let known = ReplicaSelector::RACK_AWARE;
+        warn!(
+            class,
+            known, "replica.selector.class is not known here: consumers read at leaders"
+        );
+    }
     if let Err(why) = select_mutant() {
         return Ending::NotBegun(vec![why]);
     }

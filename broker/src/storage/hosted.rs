@@ -8,10 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
+use broker_core::fetch::Followers;
 use broker_core::replica::{Assignment, Replica, Serving, View};
 use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Partition;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use partition_log::{ReadView, TopicPartition};
 
 use super::dirs::DirIndex;
@@ -35,6 +36,8 @@ pub struct Hosted {
     pub seen: ArcSwap<Seen>,
     /// Fetches that wait here.
     pub waits: WaitingFetches,
+    /// What fetches have told of its followers; empty unless consumers are sent to them (F-44).
+    pub followers: Mutex<Followers>,
     /// What its topic counts.
     pub traffic: Arc<TopicTraffic>,
     /// While this broker follows: how many committed records of the leader were missing here after the last fetch.

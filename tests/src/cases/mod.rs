@@ -18,6 +18,7 @@ pub mod names;
 pub mod positions;
 pub mod produce;
 pub mod quorum;
+pub mod racks;
 pub mod replicas;
 pub mod rolls;
 pub mod voters;

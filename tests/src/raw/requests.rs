@@ -111,6 +111,8 @@ pub struct Fetched {
     pub high_watermark: i64,
     /// First offset that is still there.
     pub log_start: i64,
+    /// The replica at which to read instead, or −1.
+    pub preferred: i32,
     /// The batches.
     pub records: Vec<u8>,
 }
@@ -245,14 +247,24 @@ impl Connection {
 
     /// Fetch v11 from several partitions.
     pub fn fetch_many(&mut self, parts: &[(&str, i32, i64)], limits: FetchLimits) -> Result<Vec<Fetched>> {
+        self.fetch_as(&mut Fetcher::of(""), parts, limits)
+    }
+
+    /// The same as this fetcher, whose session goes on.
+    pub fn fetch_as(
+        &mut self,
+        fetcher: &mut Fetcher,
+        parts: &[(&str, i32, i64)],
+        limits: FetchLimits,
+    ) -> Result<Vec<Fetched>> {
         let mut body = Writer::new();
         body.i32(-1)
             .i32(limits.wait_ms)
             .i32(limits.min_bytes)
             .i32(limits.max_bytes)
             .i8(0)
-            .i32(0)
-            .i32(-1);
+            .i32(fetcher.session)
+            .i32(fetcher.epoch);
         body.count(parts.len());
         for (topic, index, offset) in parts {
             body.string(topic)
@@ -263,13 +275,14 @@ impl Connection {
                 .i64(-1)
                 .i32(limits.partition_max_bytes);
         }
-        body.count(0).string("");
+        body.count(0).string(&fetcher.rack);
         let answer = self.ask(1, 11, body.bytes())?;
         let mut reader = Reader::new(&answer);
         reader.i32()?;
         let error = reader.i16()?;
         ensure!(error == 0, "Fetch was answered with error {error}");
-        reader.i32()?;
+        fetcher.session = reader.i32()?;
+        fetcher.epoch += i32::from(fetcher.session != 0);
         let topics = reader.list(|reader| {
             reader.string()?;
             reader.list(fetched)
@@ -417,6 +430,31 @@ pub fn api_versions(answer: &[u8]) -> Result<(i16, Vec<ApiVersion>)> {
     Ok((error, keys))
 }
 
+/// What a consumer says of itself in a Fetch.
+#[derive(Clone, Debug)]
+pub struct Fetcher {
+    rack: String,
+    /// The session that it was given; 0 is none.
+    pub session: i32,
+    epoch: i32,
+}
+
+impl Fetcher {
+    /// One in this rack, without a session.
+    pub fn of(rack: &str) -> Fetcher {
+        Fetcher {
+            rack: rack.to_owned(),
+            session: 0,
+            epoch: -1,
+        }
+    }
+
+    /// Its next request begins a session.
+    pub fn in_session(self) -> Fetcher {
+        Fetcher { epoch: 0, ..self }
+    }
+}
+
 /// How much a Fetch may bring, and how long it may wait.
 #[derive(Clone, Copy, Debug)]
 pub struct FetchLimits {
@@ -489,11 +527,11 @@ fn fetched(reader: &mut Reader<'_>) -> Result<Fetched> {
     reader.i64()?;
     let log_start = reader.i64()?;
     reader.list(|reader| Ok((reader.i64()?, reader.i64()?)))?;
-    reader.i32()?;
     Ok(Fetched {
         error,
         high_watermark,
         log_start,
+        preferred: reader.i32()?,
         records: reader.sized()?.to_vec(),
     })
 }

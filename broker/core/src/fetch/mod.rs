@@ -3,6 +3,7 @@
 
 mod budget;
 mod list;
+mod nearby;
 #[cfg(test)]
 mod tests;
 mod wait;
@@ -11,6 +12,7 @@ use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, TopicId};
 
 pub use self::budget::{Allowance, Budget, NegativeSize, Outcome, Sizes};
 pub use self::list::{Asker, LeaderLog, OffsetNotAvailable};
+pub use self::nearby::Followers;
 pub use self::wait::{AtLeader, Awaited, Position, Reached, Throttled, Wake, Watched, is_due, woken_by};
 use crate::mutants::{self, Mutant};
 use crate::offsets::{EpochEnd, LogEnd, LogStart, Offset};

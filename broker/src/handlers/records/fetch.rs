@@ -19,6 +19,7 @@ use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTo
 use wire::{ErrorCode, RequestHeader};
 
 use super::fetch_answer;
+use super::fetch_nearby::Nearby;
 use super::fetch_read::{self, Failure, Read, Reading, Resolved};
 use super::fetch_throttle::Throttled;
 use crate::errors;
@@ -103,6 +104,7 @@ fn reading(
     let bytes = |bytes: i32| u64::try_from(bytes).unwrap_or(0);
     Reading {
         reader,
+        nearby: Nearby::of(call, reader, &request.rack_id),
         session: context.session(),
         sizes: Sizes {
             request_max: Some(bytes(request.max_bytes)),
@@ -236,6 +238,12 @@ async fn answer(
     if let Some(throttled) = Throttled::of(&call, reading.reader) {
         reads.iter().flatten().for_each(|read| throttled.charge(read));
     }
+    if let Nearby::Follower(id) = reading.nearby {
+        for read in reads.iter().flatten().filter(|read| read.diverging.is_none()) {
+            let mut followers = read.hosted.followers.lock();
+            followers.told(id, read.leader_epoch, read.watermark);
+        }
+    }
     let noted: Vec<_> = context
         .partitions()
         .iter()
@@ -309,10 +317,15 @@ fn read_all(
                     throttled.hold_back(read, wanted.offset);
                 }
                 budget.took(read.size() as u64);
-                if read.diverging.is_some() {
+                if read.diverging.is_some() || read.preferred.is_some() {
                     outcome = Outcome::News;
                 } else if let (Reader::Follower { id, epoch }, Round::First) = (reading.reader, round) {
-                    fetch_read::report(call, id, epoch, wanted, read);
+                    fetch_read::report(call, reading, id, epoch, wanted, read);
+                }
+                if let Nearby::Follower(id) = reading.nearby
+                    && read.hosted.followers.lock().awaits(id, read.watermark)
+                {
+                    outcome = Outcome::News;
                 }
             }
             Err(_) => outcome = Outcome::News,
@@ -342,6 +355,9 @@ async fn wait(
         } => Bound::Watermark,
     };
     let waiting = Waiting::register(call, context, bound);
+    if let Nearby::Follower(_) = reading.nearby {
+        waiting.add(Bound::Watermark);
+    }
     let deadline = tokio::time::sleep(max_wait);
     tokio::pin!(deadline);
     loop {
@@ -372,13 +388,19 @@ impl Waiting {
             .iter()
             .filter_map(|(key, _)| fetch_read::hosted(call, key))
             .collect();
-        for hosted in &partitions {
-            hosted.waits.add(bound, &woken);
-        }
-        Waiting {
+        let waiting = Waiting {
             woken,
             partitions,
             _counted: call.node.metrics.waiting.fetch(),
+        };
+        waiting.add(bound);
+        waiting
+    }
+
+    /// It is woken whenever this bound of a partition moves.
+    fn add(&self, bound: Bound) {
+        for hosted in &self.partitions {
+            hosted.waits.add(bound, &self.woken);
         }
     }
 }

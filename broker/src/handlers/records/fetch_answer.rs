@@ -39,10 +39,10 @@ pub fn noted(read: &Result<Read, Failure>) -> Answered {
             },
             watermark: read.watermark,
             log_start: read.log_start,
-            notice: if read.diverging.is_some() {
-                Notice::Diverging
-            } else {
-                Notice::None
+            notice: match (read.diverging, read.preferred) {
+                (Some(_), _) => Notice::Diverging,
+                (None, Some(replica)) => Notice::PreferredReplica(replica),
+                (None, None) => Notice::None,
             },
         },
     }
@@ -157,6 +157,7 @@ fn given(index: i32, read: Read, slices: &mut Vec<FileSlice>) -> PartitionData {
             })
             .unwrap_or_default(),
         aborted_transactions: read.aborted.map(|all| all.into_iter().map(aborted).collect()),
+        preferred_read_replica: read.preferred.map_or(-1, |replica| replica.0),
         records,
         ..Default::default()
     }

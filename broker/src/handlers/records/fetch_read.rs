@@ -17,6 +17,7 @@ use metadata::image::Topic;
 use partition_log::{AbortedTransaction, FileSlice, FirstBatch};
 use wire::ErrorCode;
 
+use super::fetch_nearby::Nearby;
 use crate::errors;
 use crate::handlers::call::Call;
 use crate::seam;
@@ -26,6 +27,7 @@ use crate::storage::hosted::{Hosted, NotHere};
 /// Who reads, and how.
 pub(super) struct Reading {
     pub reader: Reader,
+    pub nearby: Nearby,
     pub session: Option<SessionId>,
     pub sizes: Sizes,
     /// A limit of the request, or its isolation, is one that no request has.
@@ -80,6 +82,8 @@ pub struct Read {
     pub slice: Option<FileSlice>,
     /// Where the reader's history leaves ours.
     pub diverging: Option<EpochEnd>,
+    /// Where the reader is to read instead (F-45).
+    pub preferred: Option<BrokerId>,
     /// Transactions whose records a read-committed reader skips.
     pub aborted: Option<Vec<AbortedTransaction>>,
 }
@@ -205,6 +209,10 @@ pub fn read(
         .next_partition(wanted.max_bytes)
         .map_err(|_| Failure::plain(errors::NEGATIVE_FETCH_SIZE))?;
     let mut read = unread(&hosted, leader_epoch);
+    read.preferred = reading.nearby.preferred(call, &hosted, wanted.offset);
+    if read.preferred.is_some() {
+        return Ok(read);
+    }
     if let Some(last_fetched) = wanted.last_fetched_epoch {
         let found = epoch_end(&hosted, last_fetched);
         read.diverging = fetch::divergence(last_fetched, wanted.offset, found, read.log_start, read.log_end)?;
@@ -297,6 +305,7 @@ fn unread(hosted: &Arc<Hosted>, leader_epoch: LeaderEpoch) -> Read {
         log_end: LogEnd(seam::to_core(bounds.log_end)),
         slice: None,
         diverging: None,
+        preferred: None,
         aborted: None,
     }
 }
@@ -328,7 +337,14 @@ pub fn epoch_end(hosted: &Hosted, epoch: LeaderEpoch) -> Option<EpochEnd> {
 }
 
 /// Tells the lane that a follower fetched (F-29).
-pub fn report(call: &Call, follower: BrokerId, epoch: Option<BrokerEpoch>, wanted: &Wanted, read: &Read) {
+pub(super) fn report(
+    call: &Call,
+    reading: &Reading,
+    follower: BrokerId,
+    epoch: Option<BrokerEpoch>,
+    wanted: &Wanted,
+    read: &Read,
+) {
     let fetch = FollowerFetch {
         leader_epoch: read.leader_epoch,
         broker_epoch: epoch,
@@ -337,6 +353,9 @@ pub fn report(call: &Call, follower: BrokerId, epoch: Option<BrokerEpoch>, wante
         leader_end: read.log_end,
         at: call.node.now(),
     };
+    if let Nearby::Follower(_) = reading.nearby {
+        read.hosted.followers.lock().fetched(follower, fetch);
+    }
     let partition = read.hosted.id;
     read.hosted.lane.send(Event::FollowerFetched {
         partition,

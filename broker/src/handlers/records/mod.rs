@@ -3,6 +3,7 @@
 pub mod delete_records;
 pub mod fetch;
 mod fetch_answer;
+mod fetch_nearby;
 mod fetch_read;
 mod fetch_throttle;
 pub mod list_offsets;

@@ -66,6 +66,7 @@ impl Owned {
             dir: dir.0.into(),
             seen: ArcSwap::from_pointee(Seen::of(&replica, None)),
             waits: WaitingFetches::default(),
+            followers: Default::default(),
             traffic,
             lag: AtomicU64::new(0),
         });

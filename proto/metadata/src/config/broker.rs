@@ -60,6 +60,8 @@ pub struct BrokerSettings {
     pub replica_lag_max: Duration,
     /// How this broker fetches from leaders.
     pub replica_fetch: ReplicaFetchSettings,
+    /// `replica.selector.class`.
+    pub replica_selector: ReplicaSelector,
     /// `replica.high.watermark.checkpoint.interval.ms`.
     pub high_watermark_checkpoint_interval: Duration,
     /// `producer.id.expiration.ms`.
@@ -122,6 +124,30 @@ pub struct ReplicaFetchSettings {
     pub connections_per_leader: u32,
 }
 
+/// Which replica a consumer is to read at.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ReplicaSelector {
+    /// The leader.
+    Leader,
+    /// One in the consumer's rack, where there is one.
+    RackAware,
+    /// A class of somebody's own, which cannot run here: the leader. No reason to refuse a start, for nothing is lost by it.
+    Unknown(String),
+}
+
+impl ReplicaSelector {
+    /// The one class that Kafka comes with.
+    pub const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+
+    fn read(config: &NodeConfig) -> Self {
+        match config.text("replica.selector.class") {
+            None => Self::Leader,
+            Some(class) if class == Self::RACK_AWARE => Self::RackAware,
+            Some(class) => Self::Unknown(class),
+        }
+    }
+}
+
 impl BrokerSettings {
     /// The settings of a node that is a broker.
     ///
@@ -157,6 +183,7 @@ impl BrokerSettings {
             topics: TopicDefaults::read(config, &mut errors),
             replica_lag_max: positive_millis(config, "replica.lag.time.max.ms", &mut errors),
             replica_fetch: ReplicaFetchSettings::read(config, &mut errors),
+            replica_selector: ReplicaSelector::read(config),
             high_watermark_checkpoint_interval: positive_millis(
                 config,
                 "replica.high.watermark.checkpoint.interval.ms",

@@ -36,7 +36,7 @@ mod valid;
 mod value;
 mod voters;
 
-pub use broker::{BrokerSettings, ConnectionLimits, ReplicaFetchSettings, TopicDefaults};
+pub use broker::{BrokerSettings, ConnectionLimits, ReplicaFetchSettings, ReplicaSelector, TopicDefaults};
 pub use by_address::connections_by_address;
 pub use catalogue::{
     Actors, Catalogue, Key, Scope, State, Update, WITHOUT_EFFECT, catalogue, environment_name,
