@@ -258,6 +258,34 @@ fn a_log_that_was_moved_to_another_directory_is_served_and_told() {
     .unwrap();
 }
 
+/// What is there of `orders`: logs, copies and what waits for its deletion.
+fn logs_in(directory: &Path) -> anyhow::Result<Vec<String>> {
+    let names = fs::read_dir(directory)?
+        .flatten()
+        .map(|it| it.file_name().to_string_lossy().into_owned());
+    Ok(names.filter(|name| name.starts_with("orders")).collect())
+}
+
+/// Kafka's tool, with a plan that has `orders-0` of broker 1 in that directory.
+fn reassign(cluster: &Cluster, to: &Path, verb: &str) -> String {
+    let (bootstrap, plan) = (cluster.bootstrap(), cluster.folder().join("plan.json"));
+    let partition = json!({ "topic": "orders", "partition": 0, "replicas": [1, 2], "log_dirs": [to, "any"] });
+    fs::write(
+        &plan,
+        json!({ "version": 1, "partitions": [partition] }).to_string(),
+    )
+    .unwrap();
+    let plan = plan.to_str().unwrap();
+    let words = [
+        "--bootstrap-server",
+        &bootstrap,
+        "--reassignment-json-file",
+        plan,
+        verb,
+    ];
+    kafka::run("kafka-reassign-partitions", &words).unwrap()
+}
+
 /// `kafka-reassign-partitions` with `log_dirs`: throttled, shown, begun again after a kill, and known to the controller.
 #[test]
 fn a_log_is_moved_to_another_directory_while_it_is_written() {
@@ -274,27 +302,13 @@ fn a_log_is_moved_to_another_directory_while_it_is_written() {
     let directories = cluster.directories(broker(1)).unwrap();
     let from = usize::from(!lying_in(&directories[0]).contains(&0));
     let (from, to) = (&directories[from], &directories[1 - from]);
-    let plan = cluster.folder().join("plan.json");
-    let partition = json!({ "topic": "orders", "partition": 0, "replicas": [1, 2], "log_dirs": [to, "any"] });
-    fs::write(
-        &plan,
-        json!({ "version": 1, "partitions": [partition] }).to_string(),
-    )
-    .unwrap();
-    let tool = |line: &str| {
-        let line = format!(
-            "--bootstrap-server {bootstrap} --reassignment-json-file {} {line}",
-            plan.display()
-        );
-        kafka::run("kafka-reassign-partitions", &line.split(' ').collect::<Vec<_>>()).unwrap()
-    };
     let rate = |rate: &str| {
         let line = format!("config set broker:1 replica.alter.log.dirs.io.max.bytes.per.second={rate}");
         millrace(&bootstrap, &line).unwrap();
     };
 
     rate("0");
-    tool("--execute");
+    reassign(&cluster, to, "--execute");
     produce(&bootstrap, 0);
     let listed = kafka::run(
         "kafka-log-dirs",
@@ -306,18 +320,12 @@ fn a_log_is_moved_to_another_directory_while_it_is_written() {
     ask::everything_in_sync(&bootstrap, "orders", LIMIT).unwrap();
     assert_eq!(lying_in(to), BTreeSet::new());
     rate("1000000");
-    let logs_in = |directory: &Path| -> anyhow::Result<Vec<String>> {
-        let names = fs::read_dir(directory)?
-            .flatten()
-            .map(|it| it.file_name().to_string_lossy().into_owned());
-        Ok(names.filter(|name| name.starts_with("orders")).collect())
-    };
     let moved = (vec![], vec!["orders-0".to_owned()]);
     wait::until_equal("it has moved", LIMIT, moved, || {
         Ok((logs_in(from)?, logs_in(to)?))
     })
     .unwrap();
-    let verified = tool("--verify");
+    let verified = reassign(&cluster, to, "--verify");
     assert!(
         verified.contains("orders-0-1 completed successfully"),
         "{verified}"

@@ -58,8 +58,8 @@ pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
     }));
     let mut started = 0;
     loop {
-        for index in started..settings.threads {
-            let cleaner = Arc::clone(&cleaner.0);
+        while started < settings.threads {
+            let (cleaner, index) = (Arc::clone(&cleaner.0), started);
             match essential::thread(format!("cleaner-{index}"), "log cleaner", move || {
                 cleaner.work(index)
             }) {

@@ -155,21 +155,12 @@ impl Lane {
                 let _ = reply.send(owned.low_watermark());
             }),
             Event::Synced(partition, done) => self.with(partition, |o, s, w| o.synced(s, w, done)),
-            Event::Marks(reply) => {
-                let shared = &self.shared;
-                let marks = self.owned.values_mut().filter_map(|owned| owned.marks(shared));
-                let _ = reply.send(marks.collect());
-            }
+            Event::Marks(reply) => drop(reply.send(self.of_each(Owned::marks))),
             Event::DirectoryFailed(dir) => {
                 self.each(|owned, shared, waits| owned.directory_failed(dir, shared, waits));
             }
             Event::Retain => self.each(Owned::retain),
-            Event::Dirt(reply) => {
-                let shared = &self.shared;
-                let owned = self.owned.iter_mut();
-                let dirts = owned.filter_map(|(id, owned)| Some((*id, owned.dirt(shared)?)));
-                let _ = reply.send(dirts.collect());
-            }
+            Event::Dirt(reply) => drop(reply.send(self.of_each(Owned::dirt))),
             Event::Clean(partition, step) => self.with(partition, |o, s, w| o.clean(s, w, step)),
             Event::Move(partition, step) => self.with(partition, |o, s, w| o.moved(s, w, *step)),
             Event::Close(reply) => {
@@ -181,6 +172,11 @@ impl Lane {
             }
         }
         Life::GoesOn
+    }
+
+    fn of_each<T>(&mut self, ask: impl Fn(&mut Owned, &Shared) -> Option<T>) -> Vec<T> {
+        let owned = self.owned.values_mut();
+        owned.filter_map(|owned| ask(owned, &self.shared)).collect()
     }
 
     fn with(&mut self, partition: PartitionId, act: impl FnOnce(&mut Owned, &Shared, &mut Waits)) {

@@ -8,6 +8,7 @@ use host::WallMs;
 
 use super::Log;
 use super::append::SyncNeed;
+use super::cleanliness::Horizon;
 use crate::cleaner::{Cleaned, CleanerLimits, Cleaning, Order, Source, Tombstones, Wanted};
 use crate::errors::LogFault;
 use crate::types::Offset;
@@ -43,52 +44,6 @@ impl Dirt {
     pub fn ratio_ppm(&self) -> u32 {
         let all = u128::from(self.dirty_bytes + self.clean_bytes);
         (u128::from(self.dirty_bytes) * 1_000_000).div_ceil(all.max(1)) as u32
-    }
-}
-
-/// What the owner knows of the compaction of its log.
-#[derive(Debug, Default)]
-pub(super) struct Cleanliness {
-    /// Before this no key has two records. Never behind the recovery point.
-    upto: Offset,
-    horizon: Horizon,
-    wanted: Wanted,
-}
-
-/// When the last tombstone or marker in the clean part may go.
-#[derive(Clone, Copy, Debug, Default)]
-enum Horizon {
-    #[default]
-    None,
-    At(WallMs),
-    /// Somebody else cleaned, and before this time.
-    SetBefore(WallMs),
-}
-
-impl Cleanliness {
-    /// A cleaning that is on its way knows a log that is no more.
-    pub(super) fn call_off(&mut self) {
-        std::mem::take(&mut self.wanted).call_off();
-    }
-
-    /// Everything from `end` on is gone.
-    pub(super) fn cut(&mut self, end: Offset) {
-        self.call_off();
-        self.upto = self.upto.min(end);
-    }
-
-    pub(super) fn is_being_cleaned(&self) -> bool {
-        self.wanted.is_held()
-    }
-
-    pub(super) fn wants(&self, cleaning: &Wanted) -> bool {
-        self.wanted.is(cleaning)
-    }
-}
-
-impl Drop for Cleanliness {
-    fn drop(&mut self) {
-        self.wanted.call_off();
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod active;
 mod append;
+mod cleanliness;
 mod copy;
 mod dirt;
 mod epochs_file;
@@ -26,8 +27,7 @@ use std::sync::{Arc, Mutex};
 use arc_swap::ArcSwap;
 use host::{File, OpenHow, WallMs};
 
-use self::dirt::Cleanliness;
-use self::replace::Rename;
+use self::cleanliness::Cleanliness;
 use self::syncs::Syncs;
 use self::view::Snapshot;
 use crate::checkpoint;
@@ -116,6 +116,13 @@ impl std::fmt::Debug for Log {
             .field("bounds", &self.bounds)
             .finish_non_exhaustive()
     }
+}
+
+/// A file that is still to get its name.
+#[derive(Debug)]
+struct Rename {
+    from: PathBuf,
+    to: PathBuf,
 }
 
 impl Log {

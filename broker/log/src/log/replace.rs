@@ -7,19 +7,12 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::{Log, Names};
+use super::{Log, Names, Rename};
 use crate::cleaner::{Replacement, Source};
 use crate::errors::{CleaningStop, LogFault};
 use crate::files::{CLEANED, DELETED, LogHost, SWAP, file_name, remove_if_there, with_ending};
 use crate::joints::JOINT;
 use crate::segment::Segment;
-
-/// A file that is still to get its name.
-#[derive(Debug)]
-pub(super) struct Rename {
-    from: PathBuf,
-    to: PathBuf,
-}
 
 /// The files of segments that were replaced.
 #[derive(Debug)]

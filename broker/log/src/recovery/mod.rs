@@ -13,6 +13,7 @@ mod segments;
 mod settle;
 
 use std::path::Path;
+use std::sync::Arc;
 
 use host::WallMs;
 
@@ -24,6 +25,7 @@ use crate::epochs::EpochHistory;
 use crate::errors::LogFault;
 use crate::files::{EPOCH_CHECKPOINT, LogHost, PARTITION_METADATA, read_text};
 use crate::log::{Active, AgeFrom, Bounds, Log, LogParts, Names};
+use crate::segment::Segment;
 use crate::types::Offset;
 
 pub use self::report::{OpenReport, Opening, TailCut};
@@ -71,11 +73,7 @@ impl Log {
         } = recovery;
         let high_watermark = opening.high_watermark.clamp(log_start, log_end);
         let recovery_point = opening.recover_from.unwrap_or(log_end).min(log_end);
-        let unknown = match segments[segments.len() - 1].size() {
-            0 => AgeFrom::Empty,
-            _ => AgeFrom::Unknown,
-        };
-        let active = Active::new(host, &config, unknown, now);
+        let active = Active::new(host, &config, age_of_last(&segments), now);
         // A log that was closed cleanly and is only looked at needs no sync.
         let names = match opening.recover_from.is_none() && report == OpenReport::default() {
             true => Names::AsBefore,
@@ -106,5 +104,12 @@ impl Log {
         log.save_recovered(opening.recover_from, report.tail_cut.is_some())?;
         log.publish(high_watermark, log.last_stable_below(high_watermark));
         Ok((log, report))
+    }
+}
+
+fn age_of_last(segments: &[Arc<Segment>]) -> AgeFrom {
+    match segments[segments.len() - 1].size() {
+        0 => AgeFrom::Empty,
+        _ => AgeFrom::Unknown,
     }
 }

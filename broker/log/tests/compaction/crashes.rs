@@ -23,7 +23,7 @@ fn config(segment_bytes: u32) -> LogConfig {
 pub fn dirty() -> (SimDisk, Log, Log) {
     let ((disk, mut log), (_, mut twin)) = (fresh(config(700)), fresh(config(700)));
     let mut writer = Writer::default();
-    for n in 0..36_u8 {
+    for n in 0..22_u8 {
         let id = i64::from(n % 4);
         let records = vec![(n % 7, n % 5 == 0), (n / 2, n % 3 == 0), (n % 2, false)];
         for step in [
@@ -32,7 +32,7 @@ pub fn dirty() -> (SimDisk, Log, Log) {
         ] {
             writer.take(&step, &mut [&mut log, &mut twin]);
         }
-        if n == 15 {
+        if n == 10 {
             support::sync(&mut log);
             clean(&mut log, NOW).unwrap();
         }

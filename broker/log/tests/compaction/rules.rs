@@ -267,7 +267,7 @@ fn a_cleaning_ends_with_its_policy_and_with_a_cut_and_leaves_nothing() {
     let changes: [fn(&mut partition_log::Log); 3] = [
         |log| log.configure(with(|config| config.cleanup = CleanupPolicy::Delete)),
         |log| log.configure(with(|config| config.cleanup = CleanupPolicy::None)),
-        |log| drop(log.truncate_to(Offset(1)).unwrap()),
+        |log| _ = log.truncate_to(Offset(1)).unwrap(),
     ];
     for change in changes {
         let (disk, mut log) = table();

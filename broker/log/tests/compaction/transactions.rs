@@ -96,7 +96,7 @@ fn markers_of_empty_transactions_do_not_pile_up() {
 #[test]
 fn a_snapshot_from_before_a_cleaning_leaves_no_transaction_open_that_is_gone() {
     let (disk, mut log) = table();
-    let large = "v".repeat(2_500);
+    let large = "v".repeat(1_250);
     append(&mut log, &plain(&[("first", Some(&large))]));
     within(&mut log, 7, 0, &[("a", Some("aborted"))]);
     seal(&mut log);

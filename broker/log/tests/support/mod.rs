@@ -143,7 +143,8 @@ pub fn sync(log: &mut Log) {
 pub fn read_all(view: &ReadView, from: Offset) -> Bytes {
     let (mut at, mut bytes) = (from, Vec::new());
     loop {
-        let end = view.bounds().log_end;
+        // To the end that the log has then: before an earlier one a cleaning may have left nothing.
+        let end = Offset(i64::MAX);
         let Some(slice) = view.read(at, end, 64 * 1024, FirstBatch::Whole).unwrap() else {
             break;
         };

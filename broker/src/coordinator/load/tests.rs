@@ -82,6 +82,7 @@ fn log_of(segments: &[(i64, Vec<u8>)]) -> Log {
         entropy: Arc::new(SeededEntropy::new(1)),
     };
     let opening = Opening {
+        cleaned_upto: Offset(0),
         recover_from: None,
         log_start: Offset(0),
         high_watermark: Offset(0),

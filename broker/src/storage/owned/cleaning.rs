@@ -2,6 +2,7 @@
 //!
 //! Must not: tell of a fault. The cleaner does, once for each.
 
+use metadata::ids::PartitionId;
 use partition_log::{CleanerLimits, Cleaning, CleaningStop, Dirt, LogFault, SyncNeed, Tombstones};
 
 use super::super::cleaning::CleaningStep;
@@ -11,17 +12,17 @@ use super::Owned;
 
 impl Owned {
     /// How much there is to clean; nothing where nothing is compacted.
-    pub fn dirt(&mut self, shared: &Shared) -> Option<Result<Dirt, LogFault>> {
+    pub fn dirt(&mut self, shared: &Shared) -> Option<(PartitionId, Result<Dirt, LogFault>)> {
         if self.is_offline() {
             return None;
         }
-        let now = shared.wall();
+        let (id, now) = (self.hosted.id, shared.wall());
         match self.log.prepare_cleaning(now) {
             Ok(SyncNeed::None) => {}
             Ok(SyncNeed::Background | SyncNeed::BeforeAnswer) => self.sync_in_background(shared),
-            Err(fault) => return Some(Err(fault)),
+            Err(fault) => return Some((id, Err(fault))),
         }
-        self.log.dirt(now, self.tombstones()).transpose()
+        Some((id, self.log.dirt(now, self.tombstones()).transpose()?))
     }
 
     fn tombstones(&self) -> Tombstones {

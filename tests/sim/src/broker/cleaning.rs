@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use host::{Change, SimDisk};
 use metadata::ids::PartitionId;
-use partition_log::{Cleaning, CleaningStop, LogFault, Progress, Replacement, Tombstones};
+use partition_log::{CleaningStop, LogFault, Progress, Replacement, Tombstones};
 
 use super::hosted::Hosted;
-use super::{Broker, Later};
+use super::{Broker, Later, Round};
 use crate::fact::Fact;
 use crate::marks::Mark;
 use crate::node::{At, Output};
@@ -17,14 +17,6 @@ use crate::node::{At, Output};
 const BACKOFF_MAX: Duration = Duration::from_millis(600);
 /// How long a step takes beyond its write, at most.
 const STEP_MAX: Duration = Duration::from_millis(30);
-
-/// A cleaning that is on its way.
-pub(super) struct Round {
-    partition: PartitionId,
-    cleaning: Cleaning,
-    /// What it has written, and the log does not have yet.
-    written: Option<Replacement>,
-}
 
 impl Broker {
     /// The cleaner's turn.
@@ -52,7 +44,7 @@ impl Broker {
         while let Some(going_on) = round {
             round = self.clean_on(going_on, out);
         }
-        disks.iter().filter_map(SimDisk::go_on).last()
+        disks.iter().map(SimDisk::go_on).fold(None, Option::or)
     }
 
     fn begin_round(&mut self, at: At, out: &mut Vec<Output>) -> Option<Round> {

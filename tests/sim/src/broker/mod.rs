@@ -38,7 +38,9 @@ use host::{SimDisk, WallMs};
 use metadata::ids::{BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use metadata::uuid::Uuid;
-use partition_log::{CleanerLimits, DirOwner, LogConfig, LogDirError, SyncJob, TopicPartition};
+use partition_log::{
+    CleanerLimits, Cleaning, DirOwner, LogConfig, LogDirError, Replacement, SyncJob, TopicPartition,
+};
 
 use self::dirs::Dirs;
 use self::hosted::Hosted;
@@ -151,7 +153,7 @@ pub struct Broker {
     held: Vec<Held>,
     parked: VecDeque<Parked>,
     groups: Option<Groups>,
-    round: Option<cleaning::Round>,
+    round: Option<Round>,
     /// The log cleaner begins nothing.
     pub cleaner_rests: bool,
     later: Agenda<Later>,
@@ -159,6 +161,14 @@ pub struct Broker {
     /// Every write takes this much longer: the disk is slow.
     pub disk_penalty: Duration,
     stopped: bool,
+}
+
+/// A cleaning that is on its way.
+struct Round {
+    partition: PartitionId,
+    cleaning: Cleaning,
+    /// What it has written, and the log does not have yet.
+    written: Option<Replacement>,
 }
 
 impl Broker {

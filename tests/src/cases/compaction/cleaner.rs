@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{LIMIT, counted, eager, logged, sizes, table};
+use super::{LIMIT, counted, eager, logged, sizes};
 use crate::cases::expect_refused;
 use crate::clients::millrace;
 use crate::cluster::{Cluster, broker};

@@ -108,7 +108,7 @@ pub fn commits_are_compacted() -> Result<String> {
     const COMMITS: i64 = 1_000;
     let mut cluster = eager()
         .set("offsets.topic.num.partitions", 1)
-        .set("offsets.topic.segment.bytes", 4_096)
+        .set("offsets.topic.replication.factor", 1)
         .start()?;
     let bootstrap = cluster.bootstrap();
     ask::create(&bootstrap, table("users", 2, 1))?;
@@ -117,6 +117,10 @@ pub fn commits_are_compacted() -> Result<String> {
         ensure!(coordinator.commit("readers", "users", &[(1, 7)])? == [code::NONE]);
         Ok(coordinator)
     })?;
+    millrace(
+        &bootstrap,
+        "config set topic:__consumer_offsets internal.segment.bytes=4096",
+    )?;
     for offset in 1..=COMMITS {
         let codes = coordinator.commit("readers", "users", &[(0, offset)])?;
         expect("a commit", codes[0], &[code::NONE])?;

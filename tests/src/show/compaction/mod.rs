@@ -12,7 +12,7 @@ use sim::plan::Limits;
 use super::sim::{line_of, no_failure};
 use super::{Board, at_least, mutants};
 use crate::cases::compaction::{cleaner, eager, topics};
-use crate::cases::produce;
+use crate::cases::{expiry, produce, racks};
 use crate::clients::millrace;
 use crate::cluster::broker;
 use crate::load::keyed::{Writer, expect_same, newest, read, round, until_it_holds};
@@ -53,6 +53,11 @@ pub fn show(board: &mut Board) {
     board.row("BC-100", || {
         line_of("--test compaction a_reader_of_an_offset", " 1 passed")
     });
+    board.row("BC-117", || {
+        line_of("--lib nothing_expires_while_a_group_rebalances", " 1 passed")
+    });
+    board.row("expiry", expiry::after_a_minute);
+    board.row("racks", || racks::consumers_go_on([racks::Client::Console; 2]));
     board.row("sim every change of a cleaning", || {
         line_of("--test compaction crashes::", " 2 passed")
     });
