@@ -129,6 +129,13 @@ spec:
           annotations:
             summary: "Less than 15 % of the volume of {{ $labels.pod }} are free."
             description: "Explained by: kubectl -n millrace exec {{ $labels.pod }} -- millrace status"
+        - alert: MillraceLogUncleanable
+          expr: 'sum by (pod) (kafka_log_logcleanermanager_uncleanable_partitions_count{namespace="millrace",millrace_cluster="millrace"}) > 0'
+          for: 15m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "A compacted log of {{ $labels.pod }} cannot be cleaned, and grows."
+            description: "Explained by: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
         - alert: MillraceControllerDiskFull
           expr: 'millrace_controller_metadata_disk_state{namespace="millrace",millrace_cluster="millrace"} > 0'
           for: 1m

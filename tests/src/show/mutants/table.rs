@@ -173,10 +173,7 @@ pub const ALL: &[Mutant] = &[
         "the newest value of each key is kept",
     ),
     of_cleaner("cleaned_past_watermark", "the newest value of each key is kept"),
-    of_cleaner(
-        "cleaned_segment_not_synced",
-        "the newest value of each key is kept",
-    ),
+    of_cleaner("cleaned_segment_not_synced", "what is committed can be read"),
     of_cleaner("old_segments_go_first", "the newest value of each key is kept"),
     tested(
         "two_changes_at_once",
