@@ -61,9 +61,8 @@ async fn a_brokers_key_that_nobody_knows_is_kept_with_a_warning() {
     assert_eq!((kept.status.code(), err(&kept).as_str()), (Some(0), warning));
 }
 
-/// It was taken without a word, and the disk filled.
 #[tokio::test]
-async fn who_asks_for_compaction_is_told_that_there_is_none_yet() {
+async fn who_asks_for_compaction_is_not_warned() {
     const APIS: &[ApiKey] = &[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
@@ -72,36 +71,9 @@ async fn who_asks_for_compaction_is_told_that_there_is_none_yet() {
         ApiKey::IncrementalAlterConfigs,
     ];
     let broker = Broker::serving(APIS).await;
-    let warning = "warning: cleanup.policy: this cluster does not compact yet; without delete in the list every record is \
-                   kept\n";
     for line in [
         &["config", "set", "topic:ours", "cleanup.policy=delete,compact"][..],
-        &[
-            "config",
-            "set",
-            "topic:ours",
-            "--append",
-            "cleanup.policy=compact",
-        ],
         &["topic", "create", "ours", "--config", "cleanup.policy=compact"],
-    ] {
-        let warned = broker.command(line).await;
-        assert_eq!(
-            (warned.status.code(), err(&warned).as_str()),
-            (Some(0), warning),
-            "{line:?}"
-        );
-    }
-    for line in [
-        &["config", "set", "topic:ours", "cleanup.policy=delete"][..],
-        &[
-            "config",
-            "set",
-            "topic:ours",
-            "--subtract",
-            "cleanup.policy=compact",
-        ],
-        &["config", "set", "topic:theirs", "cleanup.policy=compact"],
     ] {
         let quiet = broker.command(line).await;
         assert_eq!(

@@ -21,8 +21,6 @@ const LOOKS: usize = 20;
 pub enum Kind {
     /// Anything.
     WithoutEffect,
-    /// Compact, which its value asks for.
-    DoesNotCompact,
     /// It is no key, and brokers keep it as Kafka's do.
     Unknown,
 }
@@ -47,10 +45,6 @@ impl fmt::Display for Warning {
                 f,
                 "warning: neither Kafka nor Millrace knows {key}; it is kept, and nothing reads it{}",
                 self.near
-            ),
-            Kind::DoesNotCompact => write!(
-                f,
-                "warning: {key}: this cluster does not compact yet; without delete in the list every record is kept"
             ),
         }
     }
@@ -79,16 +73,13 @@ pub async fn of(client: &mut Client, target: &Target, given: &[(String, String)]
 /// What the cluster says that it does not act on.
 async fn without_effect(client: &mut Client, target: &Target, given: &[(String, String)]) -> Vec<Warning> {
     let scope = spelling::scope(target);
-    let suspect = |(key, value): &(String, String)| {
-        let known = catalogue().find(scope, key)?;
-        Some((known, kind(known, value)?))
-    };
-    let suspects: Vec<(&Key, Kind)> = given.iter().filter_map(suspect).collect();
+    let known = given.iter().filter_map(|(key, _)| catalogue().find(scope, key));
+    let suspects: Vec<&Key> = known.filter(|key| key.state == State::WithoutEffect).collect();
     if suspects.is_empty() {
         return Vec::new();
     }
     let (resource_type, resource_name) = resource(target);
-    let keys = suspects.iter().map(|(key, _)| key.name.to_owned());
+    let keys = suspects.iter().map(|key| key.name.to_owned());
     let question = DescribeConfigsRequest {
         resources: vec![DescribeConfigsResource {
             resource_type,
@@ -116,20 +107,11 @@ async fn without_effect(client: &mut Client, target: &Target, given: &[(String, 
     let is_ours = |key: &Key| told.contains(&(key.name.to_owned(), Some(key.documentation().to_owned())));
     suspects
         .into_iter()
-        .filter(|(key, _)| is_ours(key))
-        .map(|(key, kind)| Warning {
+        .filter(|key| is_ours(key))
+        .map(|key| Warning {
             key: key.name.to_owned(),
-            kind,
+            kind: Kind::WithoutEffect,
             near: String::new(),
         })
         .collect()
-}
-
-fn kind(key: &Key, value: &str) -> Option<Kind> {
-    let compacts = || value.split(',').any(|policy| policy.trim() == "compact");
-    match key.name {
-        _ if key.state == State::WithoutEffect => Some(Kind::WithoutEffect),
-        "cleanup.policy" | "log.cleanup.policy" => compacts().then_some(Kind::DoesNotCompact),
-        _ => None,
-    }
 }
