@@ -2,10 +2,14 @@
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::thread::{Scope, ScopedJoinHandle};
 use std::time::Duration;
 
 use metadata::config::CleanerSettings;
-use partition_log::{Cleaned, CleanerLimits, Cleaning, CleaningStop, Dirt, KeyRoom, Progress, Wanted};
+use partition_log::{
+    Cleaned, CleanerLimits, Cleaning, CleaningStop, Dirt, KeyRoom, LogFault, Progress, Replaced, Replacement,
+    Wanted,
+};
 use tokio::sync::oneshot;
 use tracing::info;
 
@@ -89,15 +93,44 @@ fn work(
     cleaning: &mut Cleaning,
     pacer: partition_log::Pacer<'_>,
 ) -> Result<Cleaned, CleaningStop> {
-    loop {
-        match cleaning.advance(pacer)? {
-            Progress::Done(cleaned) => return Ok(cleaned),
-            Progress::Replace(replacement) => {
-                let (_, replaced) = ask(hosted, |reply| CleaningStep::Replace(replacement, reply))?;
-                replaced?.remove()?;
+    std::thread::scope(|scope| {
+        let mut removing = None;
+        loop {
+            let progress = cleaning.advance(pacer);
+            // Before the next replacement, whose old files may get the same names.
+            removing.take().map_or(Ok(()), joined)?;
+            match progress? {
+                Progress::Done(cleaned) => return Ok(cleaned),
+                Progress::Replace(replacement) => {
+                    let (old, replaced) = ask(hosted, |reply| CleaningStep::Replace(replacement, reply))?;
+                    removing = Some(remove_meanwhile(scope, replaced?, old)?);
+                }
             }
         }
-    }
+    })
+}
+
+type Removing<'a> = ScopedJoinHandle<'a, Result<(), LogFault>>;
+
+/// Giving back the room of large files takes about as long as sieving the next ones.
+fn remove_meanwhile<'a>(
+    scope: &'a Scope<'a, '_>,
+    replaced: Replaced,
+    old: Replacement,
+) -> Result<Removing<'a>, CleaningStop> {
+    let thread = std::thread::Builder::new().name("cleaner-remove".to_owned());
+    let removing = thread.spawn_scoped(scope, move || {
+        drop(old);
+        replaced.remove()
+    });
+    // What stays behind goes at the next start.
+    removing.map_err(|_| CleaningStop::CalledOff)
+}
+
+fn joined(removing: Removing<'_>) -> Result<(), LogFault> {
+    removing
+        .join()
+        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 fn ask<T>(hosted: &Hosted, step: impl FnOnce(oneshot::Sender<T>) -> CleaningStep) -> Result<T, CleaningStop> {

@@ -9,7 +9,7 @@ use crate::cases::compaction::{eager, sizes};
 use crate::cluster::{Cluster, Role, broker};
 use crate::raw::Connection;
 use crate::raw::admin::{Operation, resource};
-use crate::raw::batch::Batch;
+use crate::raw::batch::{Batch, sealed};
 use crate::raw::requests::NewTopic;
 use crate::show::Board;
 use crate::{ask, wait};
@@ -134,13 +134,21 @@ fn filled(bootstrap: &str, topic: &str, value_bytes: usize) -> Result<Connection
     let mut leader = ask::leader(bootstrap, topic, 0)?;
     let (value, record_bytes) = (vec![b'v'; value_bytes], value_bytes + 25);
     let mut batch = Batch::of(&vec![value.as_slice(); BATCH_BYTES / record_bytes]);
+    for record in &mut batch.records {
+        record.key = Some(b"key-000000000000".to_vec());
+    }
+    let mut bytes = batch.bytes();
+    let places: Vec<usize> = (0..bytes.len())
+        .filter(|at| bytes[*at..].starts_with(b"key-"))
+        .collect();
     let (keys, mut drawn) = ((LOG_BYTES / record_bytes / 4) as u64, 1_u64);
     for _ in 0..LOG_BYTES / BATCH_BYTES {
-        for record in &mut batch.records {
+        for at in &places {
             drawn = drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            record.key = Some(format!("key-{:012}", (drawn >> 33) % keys).into_bytes());
+            bytes[at + 4..at + 12].copy_from_slice(&((drawn >> 33) % keys).to_be_bytes());
         }
-        let produced = leader.produce(topic, 0, 1, &batch.bytes())?;
+        bytes = sealed(bytes);
+        let produced = leader.produce(topic, 0, 1, &bytes)?;
         ensure!(produced.error == 0, "{produced:?}");
     }
     Ok(leader)
