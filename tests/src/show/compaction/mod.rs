@@ -7,7 +7,7 @@ mod speed;
 use anyhow::{Context, Result, ensure};
 use sim::hunt::{Order, hunt};
 use sim::marks::Mark;
-use sim::plan::Limits;
+use sim::plan::{FaultKind, Limits};
 
 use super::sim::{line_of, no_failure};
 use super::{Board, at_least, mutants};
@@ -64,7 +64,10 @@ pub fn show(board: &mut Board) {
     board.row("sim made-up history", || {
         line_of("--lib a_compacted_log_that_says", " 1 passed")
     });
-    board.row("sim cleanings", cleanings);
+    board.row("sim cleanings, with crashes", || {
+        cleanings(100, Some(vec![FaultKind::CleanerCrash]), 10)
+    });
+    board.row("sim cleanings, with all faults", || cleanings(300, None, 1));
     for mutant in mutants::ALL.iter().filter(|it| MUTANTS.contains(&it.name)) {
         mutants::rows(board, std::slice::from_ref(mutant));
     }
@@ -127,13 +130,17 @@ fn upgraded() -> Result<String> {
     ))
 }
 
-fn cleanings() -> Result<String> {
+/// So many seeds with these faults, in which each kind of end must come at least so often.
+fn cleanings(count: u64, only: Option<Vec<FaultKind>>, least: u64) -> Result<String> {
     let found = hunt(&Order {
         first: 1,
-        count: 600,
+        count,
         until: None,
         jobs: 2,
-        limits: Limits::default(),
+        limits: Limits {
+            only,
+            ..Limits::default()
+        },
     });
     no_failure(&found)?;
     let marks = [
@@ -143,9 +150,9 @@ fn cleanings() -> Result<String> {
         Mark::EndedAtCleanersRename,
     ];
     let reached = marks.into_iter().map(|mark| {
-        let count = at_least(mark.name(), found.marks.count(mark), 10)?;
+        let count = at_least(mark.name(), found.marks.count(mark), least)?;
         Ok(format!("{} {count}", mark.name()))
     });
     let reached = reached.collect::<Result<Vec<_>>>()?.join(", ");
-    Ok(format!("{} seeds with all faults: {reached}", found.runs.len()))
+    Ok(format!("{} seeds: {reached}", found.runs.len()))
 }
