@@ -69,7 +69,7 @@ pub const ALL: &[Mutant] = &[
     seen(
         "acknowledged_before_replicated",
         MANY,
-        "who comes back eligible holds what was acknowledged",
+        "leaders hold what was acknowledged",
     ),
     seen("read_past_watermark", MANY, "the oracle"),
     seen(
