@@ -2,17 +2,19 @@
 //!
 //! Must not: decide anything else. A handler that needs a code asks here, or names the rule that fixes it.
 
+use broker_core::coordinator::Unanswered;
 use broker_core::fetch::FetchRefusal;
 use broker_core::group;
 use broker_core::produce::{ProduceRefusal, WaitOutcome};
 use broker_core::replica::DeletionRefusal;
 use broker_core::session::SessionRefusal;
+use broker_core::shard::Unwritten;
+use broker_core::transaction::{self, Version};
 use millrace_proto::v1::{Refusal, RefusalKind};
 use partition_log::{AppendError, AppendRefusal, LogFault, ReadError, RecordError, RecordFlaw};
 use wire::ErrorCode;
 
 use crate::controllers::admin::Unanswered as Unforwarded;
-use crate::coordinator::Unanswered;
 use crate::storage::event::DeletionFailure;
 use crate::storage::hosted::NotHere;
 
@@ -170,7 +172,11 @@ fn of_append_refusal(refusal: AppendRefusal) -> ProduceError {
         R::Records { records } => of_records(records),
         R::StaleProducerEpoch { .. } => ProduceError::real(ErrorCode::INVALID_PRODUCER_EPOCH),
         R::OutOfOrderSequence { .. } => ProduceError::real(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER),
-        R::TransactionOpen { .. } => ProduceError::real(ErrorCode::INVALID_TXN_STATE),
+        R::TransactionOpen { .. } | R::TransactionOver { .. } => {
+            ProduceError::real(ErrorCode::INVALID_TXN_STATE)
+        }
+        R::GuardOutdated => ProduceError::hidden(ErrorCode::NOT_LEADER_OR_FOLLOWER),
+        R::StaleCoordinator { .. } => ProduceError::real(ErrorCode::TRANSACTION_COORDINATOR_FENCED),
         R::NotAtLogEnd { .. } => ProduceError::real(ErrorCode::UNKNOWN_SERVER_ERROR),
     }
 }
@@ -302,8 +308,71 @@ pub fn of_group(refusal: group::Refusal) -> ErrorCode {
         R::NonEmptyGroup => ErrorCode::NON_EMPTY_GROUP,
         R::Subscribed => ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC,
         R::MetadataTooLarge => ErrorCode::OFFSET_METADATA_TOO_LARGE,
-        R::WriteUnavailable => ErrorCode::COORDINATOR_NOT_AVAILABLE,
-        R::WriteElsewhere => ErrorCode::NOT_COORDINATOR,
-        R::WriteImpossible => ErrorCode::UNKNOWN_SERVER_ERROR,
+        R::Unwritten(why) => of_unwritten(why),
+    }
+}
+
+/// Why a coordinator's write does not count (G-2, T-33).
+fn of_unwritten(why: Unwritten) -> ErrorCode {
+    match why {
+        Unwritten::Unavailable => ErrorCode::COORDINATOR_NOT_AVAILABLE,
+        Unwritten::Elsewhere => ErrorCode::NOT_COORDINATOR,
+        Unwritten::Impossible => ErrorCode::UNKNOWN_SERVER_ERROR,
+        Unwritten::StaleProducer => ErrorCode::INVALID_PRODUCER_EPOCH,
+        Unwritten::StaleCoordinator => ErrorCode::TRANSACTION_COORDINATOR_FENCED,
+        Unwritten::TransactionOver => ErrorCode::INVALID_TXN_STATE,
+    }
+}
+
+/// Why a group's coordinator has not written a marker: who sent it looks for a leader, not for a coordinator (T-28).
+pub fn of_group_marker(refusal: group::Refusal) -> ErrorCode {
+    match refusal {
+        group::Refusal::Unwritten(Unwritten::Unavailable | Unwritten::Elsewhere) => {
+            ErrorCode::NOT_LEADER_OR_FOLLOWER
+        }
+        refusal => of_group(refusal),
+    }
+}
+
+/// Why a transaction's coordinator does not do what it is asked (T-13 to T-33).
+pub fn of_transaction(refusal: transaction::Refusal) -> ErrorCode {
+    use transaction::Refusal as R;
+    match refusal {
+        R::InvalidTimeout => ErrorCode::INVALID_TRANSACTION_TIMEOUT,
+        R::OtherProducerId => ErrorCode::INVALID_PRODUCER_ID_MAPPING,
+        R::Fenced => ErrorCode::PRODUCER_FENCED,
+        R::Concurrent => ErrorCode::CONCURRENT_TRANSACTIONS,
+        R::InvalidState => ErrorCode::INVALID_TXN_STATE,
+        R::NotFound => ErrorCode::TRANSACTIONAL_ID_NOT_FOUND,
+        R::NoProducerId => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
+        R::Unwritten(why) => of_unwritten(why),
+    }
+}
+
+/// Another broker did not answer.
+pub const UNREACHABLE: ErrorCode = ErrorCode::NETWORK_EXCEPTION;
+
+/// What a producer is told of what its coordinator said to a partition's leader (T-21, T-22). `later` is the code at which a
+/// client of that request asks again: it would give up at one that speaks of a coordinator, or of a partition that it did not
+/// name (BC-110).
+pub fn of_verification(
+    code: ErrorCode,
+    version: Version,
+    knows_abortable: bool,
+    later: ErrorCode,
+) -> ErrorCode {
+    match code {
+        ErrorCode::PRODUCER_FENCED => ErrorCode::INVALID_PRODUCER_EPOCH,
+        ErrorCode::TRANSACTION_ABORTABLE if !knows_abortable => ErrorCode::INVALID_TXN_STATE,
+        ErrorCode::CLUSTER_AUTHORIZATION_FAILED => ErrorCode::INVALID_TXN_STATE,
+        ErrorCode::CONCURRENT_TRANSACTIONS if version != Version::Two => later,
+        UNREACHABLE
+        | ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
+        | ErrorCode::COORDINATOR_NOT_AVAILABLE
+        | ErrorCode::NOT_COORDINATOR
+        // The coordinator has not heard of a new topic yet.
+        | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
+        | ErrorCode::OPERATION_NOT_ATTEMPTED => later,
+        code => code,
     }
 }

@@ -23,3 +23,4 @@ mod replication;
 pub mod run;
 mod seam;
 mod storage;
+mod transactions;

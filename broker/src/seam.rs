@@ -2,15 +2,19 @@
 //!
 //! Must not: change a value.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker_core::lifecycle::CleanStop;
 use broker_core::offsets::{HighWatermark, LogEnd, LogFacts, LogStart, Offset};
+use broker_core::shard::TopicName;
 use broker_core::time::Moment;
+use broker_core::transaction::{Decision, Guard, Marker, TopicPartition, Version};
 use host::Monotonic;
 use metadata::ids::{BrokerEpoch, DirectoryId, IncarnationId, LeaderEpoch, TopicId};
 use metadata::uuid::Uuid;
-use partition_log::{Bounds, CleanShutdown};
+use partition_log::{Bounds, CleanShutdown, Epochs, InTransaction};
+use wire::batch::Batch;
 
 /// The time of this machine, as the core has it.
 pub fn moment(now: Monotonic) -> Moment {
@@ -91,4 +95,49 @@ pub fn clean_stop_to_log(stop: &CleanStop) -> CleanShutdown {
         broker_epoch: Some(stop.epoch.0),
         unserved: stop.unserved.iter().map(to_log).collect(),
     }
+}
+
+/// What a transaction version means to a log.
+pub fn epochs(version: Version) -> Epochs {
+    match version {
+        Version::Zero | Version::One => Epochs::Kept,
+        Version::Two => Epochs::Bumped,
+    }
+}
+
+/// Records with a guard, as the log takes them.
+pub fn guarded(guard: Guard) -> InTransaction {
+    InTransaction::Records(partition_log::Guard(guard.0))
+}
+
+/// A marker as the log takes it, with this time in ms since 1970.
+pub fn marker_to_log(marker: Marker, wall_ms: i64) -> (Batch, InTransaction) {
+    let written = wire::batch::Marker {
+        producer_id: marker.producer.id.0,
+        producer_epoch: marker.producer.epoch,
+        commits: marker.decision == Decision::Commit,
+        coordinator_epoch: marker.coordinator_epoch.0,
+    };
+    (
+        written.batch(wall_ms),
+        InTransaction::Marker(epochs(marker.version)),
+    )
+}
+
+/// Partitions as the wire has them: each topic once, with its numbers.
+pub fn by_topic<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> Vec<(String, Vec<i32>)> {
+    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    for (topic, index) in partitions {
+        topics.entry(topic.as_str()).or_default().push(*index);
+    }
+    topics
+        .into_iter()
+        .map(|(topic, indexes)| (topic.to_owned(), indexes))
+        .collect()
+}
+
+/// The partitions of one topic from the wire.
+pub fn of_topic<'a>(topic: &str, indexes: &'a [i32]) -> impl Iterator<Item = TopicPartition> + use<'a> {
+    let topic = TopicName::from(topic);
+    indexes.iter().map(move |index| (topic.clone(), *index))
 }

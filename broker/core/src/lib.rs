@@ -1,10 +1,11 @@
 //! The data plane's decisions: replicas, in-sync sets, watermarks, waiters, fetching, following the metadata, groups,
-//! the broker's life, logins and the order of answers on a connection.
+//! transactions, the broker's life, logins and the order of answers on a connection.
 //!
 //! Every module is a step machine or a pure decision: something happened, so this must be done. The shell carries the
 //! effects out and reports back. Pure. Never here: IO, clocks, entropy, threads, async, hash order, floats, Kafka's
 //! wire types and error codes, the log's types, gRPC types. Time enters as [`time::Moment`], chance as an argument.
 
+pub mod coordinator;
 pub mod fetch;
 pub mod fetcher;
 pub mod follow;
@@ -24,7 +25,9 @@ pub mod quota;
 pub mod readiness;
 pub mod replica;
 pub mod session;
+pub mod shard;
 #[cfg(test)]
 mod testing;
 pub mod throttle;
 pub mod time;
+pub mod transaction;

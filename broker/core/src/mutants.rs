@@ -28,4 +28,16 @@ metadata::planted_faults! {
     OffsetsLoadedToWatermark = "offsets_loaded_to_watermark",
     /// A new group coordinator passes over the committed offsets in its log (breaks BC-005).
     OffsetsNotLoaded = "offsets_not_loaded",
+    /// Markers leave before the decision is committed (breaks T-25).
+    MarkersBeforeDecision = "markers_before_decision",
+    /// A new transaction coordinator completes what was decided without sending its markers (breaks T-34).
+    PreparedCompletedUnmarked = "prepared_completed_unmarked",
+    /// A marker that could not be written is not sent again (breaks T-29).
+    FailedMarkerCountsAsWritten = "failed_marker_counts_as_written",
+    /// A transaction is aborted against its producer, who keeps its epoch (breaks T-30).
+    FenceKeepsEpoch = "fence_keeps_epoch",
+    /// A transaction coordinator answers before its record is committed (breaks T-25).
+    TransactionAnsweredBeforeWritten = "transaction_answered_before_written",
+    /// Offsets count though their transaction is aborted (breaks G-49).
+    AbortedOffsetsCount = "aborted_offsets_count",
 }

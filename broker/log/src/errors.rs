@@ -5,7 +5,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::types::{Offset, ProducerEpoch, ProducerId};
+use crate::types::{CoordinatorEpoch, Offset, ProducerEpoch, ProducerId};
 
 /// The machine failed.
 #[derive(Debug, thiserror::Error)]
@@ -280,6 +280,23 @@ pub enum AppendRefusal {
     TransactionOpen {
         /// The id.
         producer: ProducerId,
+    },
+    /// A marker has come since the coordinator was asked: the records would begin a transaction that nobody ends (T-20).
+    #[error("the transaction of producer {producer} is over")]
+    TransactionOver {
+        /// The id.
+        producer: ProducerId,
+    },
+    /// The coordinator was asked under another leadership, which cannot tell what markers came since.
+    #[error("verified under another leader epoch")]
+    GuardOutdated,
+    /// A newer coordinator has written a marker for this producer (T-27).
+    #[error("coordinator epoch {given} while {held} is known")]
+    StaleCoordinator {
+        /// The newest known.
+        held: CoordinatorEpoch,
+        /// The marker's.
+        given: CoordinatorEpoch,
     },
     /// A fetched batch does not continue this log.
     #[error("batch at {given} where the log ends at {log_end}")]

@@ -47,10 +47,12 @@ pub use errors::{AppendError, AppendRefusal, CleaningStop, LogFault, ReadError, 
 pub use files::LogHost;
 pub use glance::Glance;
 pub use log::{
-    AbortedTransaction, AppendOutcome, Appended, Bounds, CopyProgress, DeletedSegment, Dirt, Due, FileSlice,
-    FirstBatch, FollowerAppended, LeaderAppend, Log, LogCopy, Origin, ProduceVersionLimits, ReadView,
-    Replaced, RetentionRule, SyncJob, SyncNeed, Synced, TimestampedOffset, WholeCopy, check_payload,
+    AbortedTransaction, ActiveProducer, AppendOutcome, Appended, Bounds, CopyProgress, DeletedSegment, Dirt,
+    Due, FileSlice, FirstBatch, FollowerAppended, LeaderAppend, Log, LogCopy, Origin, ProduceVersionLimits,
+    ReadView, Replaced, RetentionRule, SyncJob, SyncNeed, Synced, TimestampedOffset, WholeCopy,
+    check_payload,
 };
+pub use producers::{Entrant, Epochs, Guard, Guarded, InTransaction};
 pub use recovery::{OpenReport, Opening, TailCut};
 pub use types::{
     CoordinatorEpoch, DirectoryId, IncarnationId, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicId,

@@ -1,23 +1,23 @@
-//! Reads the log of a partition of `__consumer_offsets` that this broker has begun to lead.
+//! Reads the log of a partition of an internal topic that this broker has begun to lead.
 //!
 //! Must not: serve before everything that it read is committed. What a former leader acknowledged may lie above the
 //! watermark that this one knows of.
 
 use std::sync::Arc;
-use std::sync::mpsc::Sender;
 use std::time::Duration;
 
+use broker_core::coordinator::{self, Committed, Kind, Settings, Shard};
 use broker_core::fetch::Bound;
-use broker_core::group::{self, Committed, Settings, Shard};
+use broker_core::transaction::Decision;
 use bytes::Bytes;
-use metadata::ids::LeaderEpoch;
+use metadata::ids::{LeaderEpoch, ProducerId};
 use partition_log::{FirstBatch, LogFault, Offset, ReadError, ReadView};
 use tokio::sync::Notify;
 use tracing::{debug, error, info, warn};
-use wire::batch::{Batch, Batches};
+use wire::batch::{Batch, Batches, Marker};
 
 use super::codec;
-use super::event::Event;
+use super::event::{Report, WayBack};
 use crate::seam;
 use crate::storage::hosted::Hosted;
 
@@ -40,27 +40,30 @@ enum Unreadable {
     },
 }
 
-/// Pause before groups are loaded for which something had run out.
+/// Pause before a log is loaded for which something had run out.
 const LOADED_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 /// How to load.
 #[derive(Clone, Copy)]
 pub struct Plan {
+    /// What the log holds.
+    pub kind: Kind,
     /// For the shard.
     pub settings: Settings,
-    /// `offsets.load.buffer.size`
+    /// How much is read at once.
     pub read_bytes: u32,
 }
 
 /// Loads, waits until it is committed, and reports. Says nothing when the leadership has ended meanwhile.
-pub async fn run(hosted: Arc<Hosted>, under: LeaderEpoch, plan: Plan, lane: Sender<Event>) {
+pub async fn run(hosted: Arc<Hosted>, plan: Plan, back: WayBack) {
+    let (under, word) = (back.under, plan.kind.word());
     let mut is_told = false;
     let read = loop {
         let reading = Arc::clone(&hosted);
         match tokio::task::spawn_blocking(move || read(&reading.log, plan)).await {
             Ok(Err(Unreadable::Log(fault))) if fault.passes() => {
                 if !std::mem::replace(&mut is_told, true) {
-                    warn!(partition = %hosted.name, %fault, "this machine ran short: loading the groups is tried again");
+                    warn!(partition = %hosted.name, %fault, "this machine ran short: loading the {word}s is tried again");
                 }
                 tokio::time::sleep(LOADED_AGAIN_AFTER).await;
             }
@@ -73,24 +76,25 @@ pub async fn run(hosted: Arc<Hosted>, under: LeaderEpoch, plan: Plan, lane: Send
                 debug!(partition = %hosted.name, epoch = under.0, "no longer the leader; what was loaded is dropped");
                 return;
             }
-            info!(partition = %hosted.name, epoch = under.0, groups = shard.group_count(), log_end = end.0,
-                "group coordinator loaded");
-            Some(Box::new(shard))
+            let of = |kind| (plan.kind == kind).then(|| shard.count());
+            info!(partition = %hosted.name, epoch = under.0, groups = of(Kind::Groups), ids = of(Kind::Transactions),
+                log_end = end.0, "{word} coordinator loaded");
+            Some(shard)
         }
         Ok(Err(why)) => {
-            error!(partition = %hosted.name, %why, "the groups of this partition cannot be loaded");
+            error!(partition = %hosted.name, %why, "the {word}s of this partition cannot be loaded");
             None
         }
         // The runtime ends with the process.
         Err(_) => return,
     };
-    let _ = lane.send(Event::Loaded(hosted.id.index, under, loaded));
+    back.tell(Report::Loaded(loaded));
 }
 
 fn read(log: &ReadView, plan: Plan) -> Result<(Shard, Offset), Unreadable> {
-    let mut shard = Shard::new(plan.settings);
+    let mut shard = Shard::new(plan.kind, plan.settings);
     let bounds = log.bounds();
-    let end = seam::to_log(group::load_end(seam::facts(bounds)));
+    let end = seam::to_log(coordinator::load_end(seam::facts(bounds)));
     let mut next = bounds.log_start;
     while next < end {
         let slice = log.read(next, end, plan.read_bytes, FirstBatch::Whole);
@@ -111,7 +115,7 @@ fn read(log: &ReadView, plan: Plan) -> Result<(Shard, Offset), Unreadable> {
         let bytes = slice.read().map_err(|error| unreadable(error.to_string()))?;
         for batch in Batches::new(Bytes::from(bytes)) {
             let batch = batch.map_err(|error| unreadable(error.to_string()))?;
-            replay(&mut shard, &batch, next)?;
+            replay(&mut shard, plan.kind, &batch, next)?;
             let last = batch.header.base_offset + i64::from(batch.header.last_offset_delta);
             next = Offset(last + 1).max(next);
         }
@@ -122,18 +126,17 @@ fn read(log: &ReadView, plan: Plan) -> Result<(Shard, Offset), Unreadable> {
     Ok((shard, end))
 }
 
-fn replay(shard: &mut Shard, batch: &Batch, from: Offset) -> Result<(), Unreadable> {
-    let attributes = batch.header.attributes;
-    // Nobody here writes offsets in transactions yet; the markers of others mean nothing without them.
-    if attributes.is_control() || attributes.is_transactional() {
-        return Ok(());
-    }
+fn replay(shard: &mut Shard, kind: Kind, batch: &Batch, from: Offset) -> Result<(), Unreadable> {
     let at = batch.header.base_offset;
     let unreadable = |why: String| Unreadable::Record { at, why };
     // The log is read as it lies: what the disk has damaged since must not count as somebody's offset.
     batch.check().map_err(|error| unreadable(error.to_string()))?;
+    let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
+    if let Some(marker) = Marker::of(batch) {
+        shard.replay_marker(producer, Decision::of(marker.commits));
+    }
     // Compaction may leave a header alone, which still names the codec that its records had.
-    if batch.header.record_count == 0 {
+    if batch.header.record_count == 0 || attributes.is_control() {
         return Ok(());
     }
     let mut records = batch
@@ -146,8 +149,8 @@ fn replay(shard: &mut Shard, batch: &Batch, from: Offset) -> Result<(), Unreadab
         }
         let Some(key) = record.key else { continue };
         let value = record.value.map(Bytes::copy_from_slice);
-        match codec::decode(&Bytes::copy_from_slice(key), value) {
-            Ok(Some(record)) => shard.replay(record),
+        match codec::decode(kind, &Bytes::copy_from_slice(key), value) {
+            Ok(Some(record)) => shard.replay(record, attributes.is_transactional().then_some(producer)),
             Ok(None) => debug!(at, "a record of a kind that is not known here is skipped"),
             Err(error) => return Err(unreadable(error.to_string())),
         }
@@ -161,7 +164,7 @@ pub async fn committed_up_to(hosted: &Hosted, under: LeaderEpoch, end: Offset) -
     hosted.waits.add(Bound::Watermark, &woken);
     let reached = loop {
         let watermark = seam::to_core(hosted.log.bounds().high_watermark);
-        let standing = group::committed(&hosted.seen.load().view, under, watermark, seam::to_core(end));
+        let standing = coordinator::committed(&hosted.seen.load().view, under, watermark, seam::to_core(end));
         match standing {
             Committed::Yes => break true,
             Committed::Never => break false,

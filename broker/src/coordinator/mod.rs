@@ -1,4 +1,5 @@
-//! The group coordinator's shell: one shard for each partition of `__consumer_offsets` that this broker leads.
+//! The coordinators' shell: one shard for each partition of `__consumer_offsets` and of `__transaction_state` that this broker
+//! leads.
 //!
 //! ```text
 //!  handlers ─ask─► lane (a thread; owns shards) ─records─► storage lane ─► log ─► followers
@@ -7,27 +8,30 @@
 //!                     load (reads the log of a partition that this broker begins to lead)
 //! ```
 //! A shard serves only after everything in its log is read and committed. Until then it says so: an offset that was
-//! committed is never unknown (BC-005). Decisions are [`broker_core::group`]'s; lanes carry them out and never touch a
+//! committed is never unknown (BC-005). Decisions are [`broker_core::coordinator`]'s; lanes carry them out and never touch a
 //! disk. Must not: decide, or wait.
 
+mod batches;
 mod codec;
 mod event;
 mod lane;
 mod load;
-mod topic;
+mod settings;
+mod slot;
 pub mod watch;
 mod writes;
 
+use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
-use broker_core::group::{self, Reply, Request};
+use broker_core::coordinator::{Kind, Reply, Request, Unanswered};
 use metadata::config::NodeConfig;
-use metadata::ids::{BrokerId, PartitionIndex};
+use metadata::ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 use tokio::sync::oneshot;
 
-pub use broker_core::group::{OFFSETS, Unanswered, place_of};
-pub use topic::offsets_topic;
+pub use event::WayBack;
+pub use settings::internal_topic;
 
 use self::event::{Event, Listing};
 use crate::metrics::BrokerMetrics;
@@ -45,7 +49,7 @@ impl Coordinators {
     ///
     /// # Errors
     /// When the system gives no thread.
-    pub fn start(config: &NodeConfig, metrics: &BrokerMetrics) -> std::io::Result<Coordinators> {
+    pub fn start(config: &Arc<NodeConfig>, metrics: &Arc<BrokerMetrics>) -> std::io::Result<Coordinators> {
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get);
         let started = (0..cores.min(LANES_MAX)).map(|index| lane::start(index, config, metrics));
         Ok(Coordinators {
@@ -53,18 +57,12 @@ impl Coordinators {
         })
     }
 
-    /// Asks the coordinator of a group.
+    /// Asks the post of a partition, if the image gives one to this broker.
     ///
     /// # Errors
     /// When it is not here, or does not serve yet.
-    pub async fn ask(
-        &self,
-        image: &Image,
-        me: BrokerId,
-        group: &str,
-        request: Request,
-    ) -> Result<Reply, Unanswered> {
-        let place = group::coordinated_by(image, me, group).ok_or(Unanswered::Elsewhere)?;
+    pub async fn ask(&self, place: Option<PartitionId>, request: Request) -> Result<Reply, Unanswered> {
+        let place = place.ok_or(Unanswered::Elsewhere)?;
         let (answer, answered) = oneshot::channel();
         self.send(
             place,
@@ -83,23 +81,35 @@ impl Coordinators {
         }
     }
 
-    /// All groups whose coordinator is here.
-    pub async fn list(&self) -> Listing {
+    /// All groups, or all transactional ids, whose coordinator is here.
+    pub async fn list(&self, image: &Image, me: BrokerId, kind: Kind) -> Listing {
         let mut all = Listing::default();
         for lane in &self.lanes {
             let (answer, answered) = oneshot::channel();
             // A lane ends only with the process.
-            let _ = lane.send(Event::List(answer));
+            let _ = lane.send(Event::List(kind, answer));
             if let Ok(listing) = answered.await {
-                all.groups.extend(listing.groups);
-                all.is_loading |= listing.is_loading;
+                all.replies.extend(listing.replies);
+                all.unanswered = all.unanswered.or(listing.unanswered);
             }
+        }
+        let partitions = image
+            .topic_named(kind.topic())
+            .into_iter()
+            .flat_map(|topic| topic.partitions.values());
+        // The image gives it more than it has taken up yet.
+        if all.replies.len()
+            < partitions
+                .filter(|partition| partition.leader == Some(me))
+                .count()
+        {
+            all.unanswered.get_or_insert(Unanswered::Loading);
         }
         all
     }
 
-    fn send(&self, place: PartitionIndex, event: Event) {
-        let lane = usize::try_from(place.0).unwrap_or(0) % self.lanes.len();
+    fn send(&self, place: PartitionId, event: Event) {
+        let lane = usize::try_from(place.index.0).unwrap_or(0) % self.lanes.len();
         // A lane ends only with the process.
         let _ = self.lanes[lane].send(event);
     }

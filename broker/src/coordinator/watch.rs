@@ -1,17 +1,36 @@
-//! Which partitions of `__consumer_offsets` this broker leads, and which topics are no more: told to the lanes.
+//! Which partitions of the internal topics this broker leads, and which topics are no more: told to the lanes.
 //!
 //! Must not: tell of a leadership before the storage has taken it up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use broker_core::group::{self, PostChange, Posts};
+use broker_core::coordinator::{self, PostChange, Posts};
+use broker_core::transaction::Marking;
 use metadata::delta::Delta;
-use metadata::ids::{LeaderEpoch, PartitionId, TopicId};
+use metadata::ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::image::Image;
 
-use super::event::Event;
+use super::event::{Event, Surroundings, WayBack};
 use crate::node::Node;
+use crate::transactions::markers;
+
+/// The node, as posts see it.
+struct Around(Arc<Node>);
+
+impl Surroundings for Around {
+    fn image(&self) -> Arc<Image> {
+        Arc::clone(&self.0.published.load().image)
+    }
+
+    fn producer_id(&self) -> Option<ProducerId> {
+        self.0.producer_ids.take().ok()
+    }
+
+    fn mark(&self, marking: Marking, back: WayBack) {
+        markers::send(&self.0, marking, &back);
+    }
+}
 
 /// Follows the metadata until the node stops.
 pub async fn run(node: Arc<Node>) {
@@ -38,22 +57,31 @@ pub async fn run(node: Arc<Node>) {
     }
 }
 
-fn reconcile(node: &Node, image: &Arc<Image>, posts: &mut Posts) {
+fn reconcile(node: &Arc<Node>, image: &Arc<Image>, posts: &mut Posts) {
     let mut found = BTreeMap::new();
     let leads = |id: PartitionId, epoch: LeaderEpoch| {
         let hosted = node
             .partitions
             .get(id)
-            .filter(|hosted| group::leads(&hosted.seen.load().view, epoch));
+            .filter(|hosted| coordinator::leads(&hosted.seen.load().view, epoch));
         hosted.is_some_and(|hosted| found.insert(id, hosted).is_none())
     };
     for change in posts.follow(image, node.id, leads) {
         match change {
-            PostChange::Leave(index) => node.coordinators.send(index, Event::Leave(index)),
-            PostChange::Lead(id, epoch) => {
+            PostChange::Leave(id) => node.coordinators.send(id, Event::Leave(id)),
+            PostChange::Lead(kind, id, under) => {
                 if let Some(hosted) = found.remove(&id) {
-                    node.coordinators
-                        .send(id.index, Event::Lead(epoch, hosted, Arc::clone(image)));
+                    let (image, around) = (Arc::clone(image), Arc::new(Around(Arc::clone(node))));
+                    node.coordinators.send(
+                        id,
+                        Event::Lead {
+                            kind,
+                            under,
+                            hosted,
+                            image,
+                            around,
+                        },
+                    );
                 }
             }
         }

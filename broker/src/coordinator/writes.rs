@@ -3,14 +3,13 @@
 //! Must not: give up a write that is in the log. It counts when it is committed, whoever still waits.
 
 use std::sync::Arc;
-use std::sync::mpsc::Sender;
 use std::time::Duration;
 
-use broker_core::group::{self, Outcome, Refusal, WriteId};
-use metadata::ids::LeaderEpoch;
-use partition_log::{AppendError, Appended};
+use broker_core::coordinator;
+use broker_core::shard::{Outcome, Unwritten, WriteId};
+use partition_log::{AppendError, AppendRefusal, Appended};
 
-use super::event::Event;
+use super::event::{Report, WayBack};
 use super::load;
 use crate::storage::hosted::Hosted;
 use crate::storage::ticket::{PartState, Ticket};
@@ -19,14 +18,12 @@ use crate::storage::ticket::{PartState, Ticket};
 pub struct Following {
     /// Where to.
     pub hosted: Arc<Hosted>,
-    /// Under which leadership.
-    pub under: LeaderEpoch,
     /// What it consists of.
     pub writes: Vec<WriteId>,
     /// `offsets.commit.timeout.ms`
     pub patience: Duration,
     /// Whom to tell.
-    pub lane: Sender<Event>,
+    pub back: WayBack,
 }
 
 impl Following {
@@ -40,7 +37,7 @@ impl Following {
             ticket.decided().await;
         }
         match ticket.take().pop() {
-            Some(PartState::Appended { appended, outcome }) => match group::outcome_of(outcome) {
+            Some(PartState::Appended { appended, outcome }) => match coordinator::outcome_of(outcome) {
                 Outcome::Overdue => self.until_committed(appended).await,
                 outcome => self.tell(outcome),
             },
@@ -51,37 +48,32 @@ impl Following {
     /// It is in the log, and too few replicas have it: they may come back.
     async fn until_committed(&self, appended: Appended) {
         self.tell(Outcome::Overdue);
-        if load::committed_up_to(&self.hosted, self.under, appended.last.next()).await {
+        if load::committed_up_to(&self.hosted, self.back.under, appended.last.next()).await {
             self.tell(Outcome::Committed);
         } else {
             // The shard ends with its leadership; the next one reads what became of it.
-            self.tell(Outcome::Refused(Refusal::WriteElsewhere));
+            self.tell(Outcome::Refused(Unwritten::Elsewhere));
         }
     }
 
     fn tell(&self, outcome: Outcome) {
-        // A lane ends only with the process.
-        let _ = self.lane.send(Event::Written {
-            place: self.hosted.id.index,
-            under: self.under,
-            writes: self.writes.clone(),
-            outcome,
-        });
+        self.back.tell(Report::Written(self.writes.clone(), outcome));
     }
 }
 
-/// Why nothing was appended (G-2).
-fn refused(state: Option<PartState>) -> Refusal {
+/// Why nothing was appended (G-2, T-33).
+fn refused(state: Option<PartState>) -> Unwritten {
     match state {
-        Some(PartState::NotAdmitted { refusal, .. }) => group::unappended(refusal),
-        Some(PartState::Failed {
-            error: AppendError::Fault(_),
-            ..
-        }) => Refusal::WriteElsewhere,
-        Some(PartState::Failed {
-            error: AppendError::Refused(_),
-            ..
-        }) => Refusal::WriteImpossible,
-        _ => Refusal::WriteUnavailable,
+        Some(PartState::NotAdmitted { refusal, .. }) => coordinator::unappended(refusal),
+        Some(PartState::Failed { error, .. }) => match error {
+            AppendError::Fault(_) | AppendError::Refused(AppendRefusal::GuardOutdated) => {
+                Unwritten::Elsewhere
+            }
+            AppendError::Refused(AppendRefusal::StaleProducerEpoch { .. }) => Unwritten::StaleProducer,
+            AppendError::Refused(AppendRefusal::StaleCoordinator { .. }) => Unwritten::StaleCoordinator,
+            AppendError::Refused(AppendRefusal::TransactionOver { .. }) => Unwritten::TransactionOver,
+            AppendError::Refused(_) => Unwritten::Impossible,
+        },
+        _ => Unwritten::Unavailable,
     }
 }

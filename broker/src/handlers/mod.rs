@@ -57,7 +57,7 @@ use self::cluster::{
 use self::configs::{alter_configs, describe_configs, incremental_alter_configs, list_config_resources};
 use self::groups::{
     delete_groups, describe_groups, find_coordinator, heartbeat, join_group, leave_group, list_groups,
-    offset_commit, offset_delete, offset_fetch, sync_group,
+    offset_commit, offset_delete, offset_fetch, sync_group, txn_offset_commit,
 };
 use self::login::{sasl_authenticate, sasl_handshake};
 use self::records::{delete_records, fetch, list_offsets, offset_for_leader_epoch, produce};
@@ -65,7 +65,10 @@ use self::topics::{
     alter_partition_reassignments, create_partitions, create_topics, delete_topics,
     describe_topic_partitions, elect_leaders, list_partition_reassignments, metadata,
 };
-use self::transactions::init_producer_id;
+use self::transactions::{
+    add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn,
+    init_producer_id, list_transactions, write_txn_markers,
+};
 use crate::node::Node;
 use crate::quotas::Meter;
 
@@ -93,8 +96,13 @@ const SERVED: &[(ApiKey, Way)] = &[
     (ApiKey::CreateTopics, |asked| asked.later(create_topics::answer)),
     (ApiKey::DeleteTopics, |asked| asked.later(delete_topics::answer)),
     (ApiKey::DeleteRecords, |asked| asked.later(delete_records::answer)),
-    (ApiKey::InitProducerId, |asked| asked.at_once(init_producer_id::answer)),
+    (ApiKey::InitProducerId, |asked| asked.later(init_producer_id::answer)),
     (ApiKey::OffsetForLeaderEpoch, |asked| asked.at_once(offset_for_leader_epoch::answer)),
+    (ApiKey::AddPartitionsToTxn, |asked| asked.later(add_partitions_to_txn::answer)),
+    (ApiKey::AddOffsetsToTxn, |asked| asked.later(add_offsets_to_txn::answer)),
+    (ApiKey::EndTxn, |asked| asked.later(end_txn::answer)),
+    (ApiKey::WriteTxnMarkers, |asked| asked.later(write_txn_markers::answer)),
+    (ApiKey::TxnOffsetCommit, |asked| asked.later(txn_offset_commit::answer)),
     (ApiKey::DescribeAcls, |asked| asked.later_unless(describe_acls::names_the_unknown, describe_acls::answer)),
     (ApiKey::CreateAcls, |asked| asked.later_unless(create_acls::names_the_unknown, create_acls::answer)),
     (ApiKey::DeleteAcls, |asked| asked.later_unless(delete_acls::names_the_unknown, delete_acls::answer)),
@@ -120,7 +128,10 @@ const SERVED: &[(ApiKey, Way)] = &[
     (ApiKey::AlterUserScramCredentials, |asked| asked.later(alter_user_scram_credentials::answer)),
     (ApiKey::DescribeQuorum, |asked| asked.later(describe_quorum::answer)),
     (ApiKey::DescribeCluster, |asked| asked.at_once_unless(describe_cluster::names_nobody, describe_cluster::answer)),
+    (ApiKey::DescribeProducers, |asked| asked.later(describe_producers::answer)),
     (ApiKey::UnregisterBroker, |asked| asked.later(unregister_broker::answer)),
+    (ApiKey::DescribeTransactions, |asked| asked.later(describe_transactions::answer)),
+    (ApiKey::ListTransactions, |asked| asked.later(list_transactions::answer)),
     (ApiKey::ListConfigResources, |asked| asked.at_once(list_config_resources::answer)),
     (ApiKey::DescribeTopicPartitions, |asked| asked.at_once_unless(Call::names_nobody, describe_topic_partitions::answer)),
     (ApiKey::AddRaftVoter, |asked| asked.later(voters::add)),
@@ -154,6 +165,9 @@ pub fn answers_at_length(api: ApiKey) -> bool {
             | ApiKey::OffsetFetch
             | ApiKey::DescribeGroups
             | ApiKey::ListGroups
+            | ApiKey::DescribeProducers
+            | ApiKey::DescribeTransactions
+            | ApiKey::ListTransactions
             | ApiKey::DescribeConfigs
             | ApiKey::DescribeLogDirs
             | ApiKey::DescribeTopicPartitions
@@ -168,7 +182,8 @@ pub fn answers_at_length(api: ApiKey) -> bool {
 /// Starts to answer one request.
 pub fn begin(node: &Arc<Node>, client: &Client, header: &RequestHeader, body: Reader, meter: Meter) -> Begun {
     let api = header.api_key;
-    let has_version = api.versions().contains(&header.api_version);
+    let has_version = api.stable_versions().contains(&header.api_version)
+        || api_versions::versions(api, &node.config).contains(&header.api_version);
     if api == ApiKey::ApiVersions && !has_version {
         return Begun::Ended(plain(header, ApiVersion(0), &api_versions::ask_again()));
     }
@@ -189,7 +204,7 @@ mod tests {
 
     #[test]
     fn produce_is_advertised_from_0_and_keys_ascend() {
-        let advertised = api_versions::ranges(served());
+        let advertised = api_versions::ranges(served(), ApiKey::stable_versions);
         assert_eq!(advertised[0].api_key, 0);
         assert_eq!((advertised[0].min_version, advertised[0].max_version), (0, 13));
         assert!(advertised.is_sorted_by_key(|api| api.api_key));

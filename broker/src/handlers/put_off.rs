@@ -15,7 +15,8 @@ use wire::batch::BatchHeader;
 const REMEMBERED: usize = 1024;
 
 /// Refusals that end by themselves.
-const PASSING: [ErrorCode; 4] = [
+const PASSING: [ErrorCode; 5] = [
+    ErrorCode::CONCURRENT_TRANSACTIONS,
     ErrorCode::NOT_LEADER_OR_FOLLOWER,
     ErrorCode::NOT_ENOUGH_REPLICAS,
     ErrorCode::KAFKA_STORAGE_ERROR,

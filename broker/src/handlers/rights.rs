@@ -87,6 +87,16 @@ impl Call {
         }
     }
 
+    /// Whether the client may ask what brokers ask of each other for transactions: a node may, and who has the right of one.
+    pub fn may_as_any_broker(&self) -> bool {
+        let is_node = self
+            .node
+            .nodes
+            .as_ref()
+            .is_some_and(|nodes| nodes.expect_node(&self.peer).is_ok());
+        is_node || self.may_on_cluster(Operation::ClusterAction)
+    }
+
     /// Without an authorizer everybody may do everything, and nothing is spent on it.
     fn allows(&self, decide: impl FnOnce(&Authorizer, Asker<'_>) -> bool) -> bool {
         let authorizer = self.node.settings.authorizer.as_ref();

@@ -11,6 +11,7 @@ use super::cleaner::CleanerCounts;
 use super::idle::Work;
 use super::requests::Requests;
 use super::traffic::Traffic;
+use super::transactions::TransactionCounts;
 use super::waiting::Waiting;
 
 /// Everything that is counted.
@@ -33,6 +34,8 @@ pub struct BrokerMetrics {
     pub syncs: Arc<Times>,
     /// The work of the log cleaner.
     pub cleaner: CleanerCounts,
+    /// Transactions, and how they ended.
+    pub transactions: TransactionCounts,
     /// Connections accepted so far.
     pub connections: Counter,
     /// Connections that were not let in.
@@ -73,6 +76,7 @@ impl BrokerMetrics {
             turned_away: TurnedAway::new(&metrics, Arc::clone(&clock)),
             denials: Denials::new(&metrics, Arc::clone(&clock)),
             cleaner: CleanerCounts::new(&metrics, &clock),
+            transactions: TransactionCounts::new(&metrics),
             clock,
             requests: Requests::new(&metrics),
             waiting: Waiting::new(&metrics),

@@ -15,6 +15,8 @@ use crate::node::Node;
 use crate::storage::hosted::Hosted;
 
 const LAST_APPLIED: &str = "kafka_server_brokermetadatametrics_last_applied_record_offset";
+/// By so much a transaction is over the longest timeout when no coordinator can be thought to end it (T-11).
+const LATE_AFTER_MS: i64 = 5 * 60 * 1000;
 
 /// Of all partitions here.
 #[derive(Default)]
@@ -26,14 +28,18 @@ struct Replicas {
     at_min: usize,
     offline: usize,
     reassigning: usize,
+    producers: usize,
+    late: usize,
     lag_max: u64,
 }
 
 impl Replicas {
-    fn count(&mut self, hosted: &Hosted) {
+    /// A transaction is late that has not written since `late_before_ms`.
+    fn count(&mut self, hosted: &Hosted, late_before_ms: i64) {
         let seen = hosted.seen.load();
         let state = &seen.assignment.state;
         self.hosted += 1;
+        self.producers += hosted.producers.load(Ordering::Relaxed);
         match seen.view.serving {
             Serving::Offline => self.offline += 1,
             Serving::Follower { .. } => {
@@ -42,6 +48,7 @@ impl Replicas {
             Serving::Leader { .. } => {
                 let led = Led::of(&seen.assignment);
                 self.led += 1;
+                self.late += usize::from(hosted.open_written_ms.load(Ordering::Relaxed) < late_before_ms);
                 self.under_replicated += usize::from(led.is_under_replicated);
                 self.under_min += usize::from(led.is_under_min);
                 self.at_min += usize::from(led.is_at_min);
@@ -78,6 +85,16 @@ impl Replicas {
                 "reassigningpartitions",
                 "Led partitions whose replicas are being moved.",
                 self.reassigning,
+            ),
+            (
+                "produceridcount",
+                "Producers that the replicas here remember.",
+                self.producers,
+            ),
+            (
+                "partitionswithlatetransactionscount",
+                "Led partitions with a transaction that is open five minutes longer than transaction.max.timeout.ms.",
+                self.late,
             ),
         ];
         for (name, help, count) in rows {
@@ -142,7 +159,11 @@ fn at_work(runtime: &RuntimeMetrics) -> (usize, Duration) {
 fn gather(node: &Node, gathered: &mut Gathered) {
     let mut replicas = Replicas::default();
     let hosted = node.partitions.all();
-    hosted.iter().for_each(|hosted| replicas.count(hosted));
+    let late_before_ms =
+        node.clock.wall().0 - node.config.integer("transaction.max.timeout.ms") - LATE_AFTER_MS;
+    hosted
+        .iter()
+        .for_each(|hosted| replicas.count(hosted, late_before_ms));
     replicas.show(gathered);
     partitions::show(&hosted, gathered);
     of_dirs(node, gathered);

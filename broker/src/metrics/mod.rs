@@ -16,6 +16,7 @@ mod requests;
 #[cfg(test)]
 mod tests;
 mod traffic;
+mod transactions;
 mod waiting;
 mod watched;
 

@@ -13,7 +13,7 @@ use crate::storage::hosted::Hosted;
 const PARTITIONS_SHOWN: usize = 200;
 
 /// The names and what they say. Who has more of an earlier one is named first.
-const SERIES: [(&str, &str); 6] = [
+const SERIES: [(&str, &str); 7] = [
     (
         "kafka_cluster_partition_underminisr",
         "1 at the leader of a partition with fewer in sync than min.insync.replicas.",
@@ -34,6 +34,10 @@ const SERIES: [(&str, &str); 6] = [
     (
         "kafka_cluster_partition_insyncreplicascount",
         "In-sync replicas of a partition, at its leader.",
+    ),
+    (
+        "kafka_cluster_partition_laststableoffsetlag",
+        "Offsets that readers of committed records wait for behind an open transaction, at the leader.",
     ),
 ];
 
@@ -67,7 +71,7 @@ impl Led {
 
 /// In the order of [`SERIES`].
 fn figures(hosted: &Hosted) -> [u64; SERIES.len()] {
-    let seen = hosted.seen.load();
+    let (seen, bounds) = (hosted.seen.load(), hosted.log.bounds());
     let led = match seen.view.serving {
         Serving::Leader { .. } => Led::of(&seen.assignment),
         Serving::Follower { .. } | Serving::Offline => Led::default(),
@@ -79,6 +83,11 @@ fn figures(hosted: &Hosted) -> [u64; SERIES.len()] {
         led.is_at_min.into(),
         led.replicas as u64,
         led.in_sync as u64,
+        if led.replicas == 0 {
+            0
+        } else {
+            bounds.high_watermark.0.abs_diff(bounds.last_stable.0)
+        },
     ]
 }
 

@@ -45,6 +45,7 @@ use crate::storage::cleaning::Uncleanables;
 use crate::storage::dirs::{Dirs, Loading};
 use crate::storage::hosted::Partitions;
 use crate::storage::moves::Moves;
+use crate::transactions::peers::Peers;
 
 /// Before the registration is answered.
 const NO_EPOCH: i64 = -1;
@@ -93,8 +94,10 @@ pub struct Node {
     pub fetch_sessions: FetchSessions,
     /// Producer ids to hand out.
     pub producer_ids: Arc<ProducerIdShelf>,
-    /// The groups that are coordinated here.
+    /// The groups and transactions that are coordinated here.
     pub coordinators: Coordinators,
+    /// The other brokers, for transactions.
+    pub peers: Peers,
     /// Topics that are made because clients named them.
     pub creations: Creations,
     /// What answers are made from.
@@ -139,7 +142,7 @@ pub struct Parts {
     pub controllers: Arc<Controllers>,
     /// The log directories.
     pub dirs: Arc<Dirs>,
-    /// The groups' lanes.
+    /// The coordinators' lanes.
     pub coordinators: Coordinators,
     /// The cluster, as the directories say.
     pub cluster_id: String,
@@ -169,6 +172,7 @@ impl Node {
         };
         Arc::new(Node {
             room: Arc::new(room),
+            peers: Peers::new(parts.nodes.clone(), Arc::clone(&parts.clock)),
             quotas: Quotas::new(windows, Arc::clone(&parts.clock)),
             id: BrokerId(parts.settings.node_id.0),
             config: parts.config,

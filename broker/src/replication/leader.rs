@@ -225,13 +225,11 @@ impl Leader {
     /// Where the leader is now, by the newest image.
     fn address(&self) -> Option<Address> {
         let published = self.node.published.load();
-        let broker = published.image.brokers.get(&self.id)?;
-        let endpoint = broker.endpoint(&self.node.settings.inter_broker_listener)?;
-        Some(Address {
-            broker: self.id,
-            host: endpoint.host.clone(),
-            port: endpoint.port,
-        })
+        Address::of(
+            &published.image,
+            self.id,
+            &self.node.settings.inter_broker_listener,
+        )
     }
 
     fn take(&mut self, happened: Happened) {

@@ -6,8 +6,10 @@ use std::io;
 use std::time::Duration;
 
 use broker_core::fetcher::Told;
+use futures::FutureExt;
 use host::{Clock, Monotonic};
 use metadata::ids::BrokerId;
+use metadata::image::Image;
 use net::Nodes;
 use sasl::Login;
 use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
@@ -40,6 +42,18 @@ pub struct Address {
     pub host: String,
     /// Its port.
     pub port: u16,
+}
+
+impl Address {
+    /// Where a broker is under a listener, if it has that.
+    pub fn of(image: &Image, broker: BrokerId, listener: &str) -> Option<Address> {
+        let endpoint = image.brokers.get(&broker)?.endpoint(listener)?;
+        Some(Address {
+            broker,
+            host: endpoint.host.clone(),
+            port: endpoint.port,
+        })
+    }
 }
 
 /// An open connection.
@@ -127,6 +141,11 @@ impl Link {
     /// Whether it still leads to this address, and the login over it does not end soon: no fetch may meet its end.
     pub fn is_good_for(&self, address: &Address, now: Monotonic) -> bool {
         self.address == *address && self.renewed_at.is_none_or(|renewed_at| now < renewed_at)
+    }
+
+    /// Whether the other end has closed it while nothing was asked, as a broker does that stops or finds it idle.
+    pub fn has_ended(&mut self) -> bool {
+        self.inbox.fill(&mut self.socket).now_or_never().is_some()
     }
 
     /// Sends a request and waits for its response. After an error the connection is good for nothing.

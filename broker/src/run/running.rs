@@ -77,7 +77,10 @@ impl Running {
             "in-sync proposals",
             replication::isr::run(Arc::clone(&node), submitted),
         );
-        essential::spawn("group leadership", coordinator::watch::run(Arc::clone(&node)));
+        essential::spawn(
+            "leadership of coordinators",
+            coordinator::watch::run(Arc::clone(&node)),
+        );
         essential::spawn("fetchers", replication::fetchers::run(Arc::clone(&node), orders));
         Ok(Running {
             node,

@@ -11,7 +11,7 @@ use broker_core::produce::{Acks, WaitOutcome, WaiterId};
 use broker_core::replica::{DeletionRefusal, FollowerFetch, IsrAnswer};
 use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
-use partition_log::{LogFault, SyncJob, Synced};
+use partition_log::{ActiveProducer, Entrant, Guarded, InTransaction, LogFault, Origin, SyncJob, Synced};
 use tokio::sync::oneshot;
 use wire::batch::Batch;
 
@@ -23,19 +23,21 @@ use super::ticket::Ticket;
 
 /// Something for a lane to do.
 pub enum Event {
-    /// A producer's batch (the one batch that `check_payload` found).
+    /// A producer's batch (the one batch that `check_payload` found), or a coordinator's.
     Append {
         /// Where to.
         partition: PartitionId,
         /// The batch, a slice of the received frame.
         batch: Batch,
-        /// What the producer wants to be told.
-        acks: Acks,
-        /// Only under this leadership: what is appended was decided under it. None for clients.
-        under: Option<LeaderEpoch>,
+        /// Under which conditions.
+        wish: Wish,
         /// Whom to report to, and under which place.
         ticket: (Arc<Ticket>, usize),
     },
+    /// A producer is about to write in a transaction (T-20). Nothing comes where this broker does not lead.
+    Guard(PartitionId, Entrant, oneshot::Sender<Guarded>),
+    /// Which producers does the log remember? Nothing comes where there is no such partition here.
+    Producers(PartitionId, oneshot::Sender<Vec<ActiveProducer>>),
     /// Nobody waits for this any more.
     Forget(PartitionId, WaiterId),
     /// A follower fetched here.
@@ -88,6 +90,19 @@ pub enum Event {
     Move(PartitionId, Box<LastStep>),
     /// Close every log and end.
     Close(oneshot::Sender<Vec<Marks>>),
+}
+
+/// Under which conditions a batch is appended.
+#[derive(Clone, Copy, Debug)]
+pub struct Wish {
+    /// What whoever sends it wants to be told.
+    pub acks: Acks,
+    /// Who that is.
+    pub origin: Origin,
+    /// Only under this leadership: what is appended was decided under it.
+    pub under: Option<LeaderEpoch>,
+    /// What it is to a transaction.
+    pub transaction: Option<InTransaction>,
 }
 
 /// A sync that failed.

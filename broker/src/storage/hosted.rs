@@ -5,7 +5,8 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use broker_core::fetch::Followers;
@@ -16,7 +17,8 @@ use parking_lot::{Mutex, RwLock};
 use partition_log::{ReadView, TopicPartition};
 
 use super::dirs::DirIndex;
-use super::event::LaneHandle;
+use super::event::{Event, LaneHandle};
+use super::ticket::Ticket;
 use super::waiting_fetches::WaitingFetches;
 use crate::metrics::TopicTraffic;
 
@@ -42,6 +44,10 @@ pub struct Hosted {
     pub traffic: Arc<TopicTraffic>,
     /// While this broker follows: how many committed records of the leader were missing here after the last fetch.
     pub lag: AtomicU64,
+    /// How many producers its log remembered a moment ago.
+    pub producers: AtomicUsize,
+    /// When its oldest open transaction last wrote, in ms since 1970; the largest number if there is none.
+    pub open_written_ms: AtomicI64,
 }
 
 impl Hosted {
@@ -121,6 +127,20 @@ impl Partitions {
             Some(Here::Hosted(hosted)) => Ok(Arc::clone(hosted)),
             Some(Here::Unopened) if state.leader == Some(me) => Err(NotHere::Unopened),
             Some(Here::Unopened) | None => Err(NotHere::Unknown),
+        }
+    }
+
+    /// Waits until everything of a ticket is decided. After `time` what waits for replicas is timed out.
+    pub async fn decide_within(&self, ticket: &Ticket, time: Duration) {
+        if tokio::time::timeout(time, ticket.decided()).await.is_ok() {
+            return;
+        }
+        // Appends take their time on a slow disk, and their outcome must be known; only waits can be given up.
+        ticket.appended().await;
+        for (partition, waiter) in ticket.expire() {
+            if let Some(hosted) = self.get(partition) {
+                hosted.lane.send(Event::Forget(partition, waiter));
+            }
         }
     }
 

@@ -17,9 +17,9 @@ use metadata::image::Image;
 use wire::batch::Batch;
 
 use super::closing;
-use super::event::{Event, LaneHandle};
+use super::event::{Event, LaneHandle, Wish};
 use super::follower::FetchedPart;
-use super::owned::{Owned, Unopened, Wish};
+use super::owned::{Owned, Unopened};
 use super::shared::Shared;
 use super::ticket::{PartState, Ticket};
 use super::told::Waits;
@@ -111,12 +111,14 @@ impl Lane {
             Event::Append {
                 partition,
                 batch,
-                acks,
-                under,
+                wish,
                 ticket,
-            } => {
-                let wish = Wish { acks, under };
-                self.append(partition, &batch, wish, ticket);
+            } => self.append(partition, &batch, wish, ticket),
+            Event::Guard(partition, entrant, reply) => {
+                self.with(partition, |o, s, _| o.guard(s, entrant, reply))
+            }
+            Event::Producers(partition, reply) => {
+                self.with(partition, |o, _, _| drop(reply.send(o.producers())))
             }
             Event::Forget(partition, waiter) => {
                 self.waits.remove(&waiter);

@@ -11,6 +11,7 @@ mod moving;
 mod retention;
 mod role;
 mod syncing;
+mod transactions;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -24,7 +25,6 @@ use broker_core::time::Moment;
 use partition_log::{Appended, Log, LogFault, ReadError};
 use tracing::{error, info};
 
-pub use self::appending::Wish;
 pub use self::lifetime::Unopened;
 use super::dirs::DirIndex;
 use super::hosted::{Hosted, Seen};

@@ -83,6 +83,15 @@ impl ApiKey {
         self.row().versions
     }
 
+    /// The same without a version that may still change, which only `unstable.api.versions.enable` lets a broker serve.
+    pub fn stable_versions(self) -> RangeInclusive<ApiVersion> {
+        let (first, last) = self.versions().into_inner();
+        match self {
+            ApiKey::InitProducerId => first..=ApiVersion(last.0 - 1),
+            _ => first..=last,
+        }
+    }
+
     /// Whether the bodies of this version have compact lengths and tagged fields.
     pub fn is_flexible(self, version: ApiVersion) -> bool {
         self.row().flexible.is_some_and(|first| version.0 >= first)

@@ -11,6 +11,9 @@ pub const METADATA_VERSION: &str = "metadata.version";
 /// At level 1 and above, replicas that left the in-sync set with all committed data may lead (R3.30).
 pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 
+/// At level 2 clients give each transaction an epoch of its own, and leave the adding of partitions to brokers.
+pub const TRANSACTION_VERSION: &str = "transaction.version";
+
 /// The configuration key that decides how many in-sync replicas a write needs.
 pub const MIN_IN_SYNC_REPLICAS: &str = "min.insync.replicas";
 
@@ -29,6 +32,7 @@ const SERVED: &[(&str, LevelRange)] = &[
             max: METADATA_VERSION_MAX,
         },
     ),
+    (TRANSACTION_VERSION, LevelRange { min: 0, max: 2 }),
 ];
 
 /// Names of the levels of `metadata.version`, and whether the format of metadata changed there, which bars the way
@@ -103,6 +107,7 @@ pub fn bootstrap_records(min_in_sync_replicas: u32) -> Vec<Record> {
     vec![
         level_set(METADATA_VERSION, METADATA_VERSION_MAX),
         level_set(ELIGIBLE_LEADER_REPLICAS, 1),
+        level_set(TRANSACTION_VERSION, 2),
         Record::ConfigChanged {
             resource: ConfigResource::ClusterDefault,
             key: MIN_IN_SYNC_REPLICAS.to_owned(),
@@ -132,6 +137,7 @@ mod tests {
 
         assert_eq!(image.feature_level(METADATA_VERSION), 33);
         assert_eq!(image.feature_level(ELIGIBLE_LEADER_REPLICAS), 1);
+        assert_eq!(image.feature_level(TRANSACTION_VERSION), 2);
         let minimum = image.config(&ConfigResource::ClusterDefault, MIN_IN_SYNC_REPLICAS);
         assert_eq!(minimum, Some("2"));
     }

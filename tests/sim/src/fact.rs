@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker_core::offsets::Offset;
+use broker_core::transaction::Decision;
 use metadata::ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, MetadataOffset, PartitionEpoch,
     PartitionId, Term, TopicId,
@@ -71,6 +72,42 @@ pub struct OffsetKey {
     pub group: String,
     /// For which partition.
     pub partition: PartitionId,
+}
+
+/// Names a transaction; later ones of a client have higher numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TransactionName {
+    /// Whose.
+    pub client: u32,
+    /// Its how many-th.
+    pub number: u32,
+}
+
+impl TransactionName {
+    /// Reads what `Display` writes.
+    #[must_use]
+    pub fn of(text: &str) -> Option<Self> {
+        let (client, number) = text.split_once('#')?;
+        Some(Self {
+            client: client.parse().ok()?,
+            number: number.parse().ok()?,
+        })
+    }
+}
+
+impl std::fmt::Display for TransactionName {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}#{}", self.client, self.number)
+    }
+}
+
+/// Something that a transaction writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TransactionPart {
+    /// One record, into this partition of the ledger.
+    Record(i32),
+    /// The offset of its client's group.
+    Offset,
 }
 
 /// What a controller says yes to, as far as the image shows it.
@@ -300,6 +337,43 @@ pub enum Fact {
         of: OffsetKey,
         /// The name of the commit; nothing if nothing is committed.
         commit: Option<String>,
+    },
+    /// A producer has all of a transaction acknowledged, and is about to commit it.
+    CommitAsked {
+        /// Which.
+        name: TransactionName,
+        /// What it wrote.
+        parts: Vec<TransactionPart>,
+    },
+    /// A producer was told that its transaction has ended as it asked.
+    TransactionEnded {
+        /// Which.
+        name: TransactionName,
+        /// How.
+        decision: Decision,
+    },
+    /// A reader of what is committed got a record.
+    RecordRead {
+        /// Which client.
+        reader: u32,
+        /// Of which transaction.
+        name: TransactionName,
+        /// From which partition of the ledger.
+        partition: i32,
+    },
+    /// It was told a stable offset.
+    OffsetRead {
+        /// Which client.
+        reader: u32,
+        /// Of which client's group.
+        writer: u32,
+        /// The transaction that committed it, if any has.
+        name: Option<TransactionName>,
+    },
+    /// Nobody writes any more, and it has read all that there is.
+    ReadToTheEnd {
+        /// Which client.
+        reader: u32,
     },
     /// A client was answered out of the order of its requests.
     AnsweredOutOfOrder {

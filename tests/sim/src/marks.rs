@@ -114,6 +114,18 @@ marks! {
     EndedAtCleanersSync = "ended_at_cleaners_sync",
     /// Where it was about to rename or remove a file.
     EndedAtCleanersRename = "ended_at_cleaners_rename",
+    /// A transaction was aborted because it was open for too long.
+    TransactionTimedOut = "transaction_timed_out",
+    /// A transactional producer was told that it cannot go on.
+    ProducerFenced = "producer_fenced",
+    /// A coordinator did not vouch for a partition.
+    NotInTransaction = "not_in_transaction",
+    /// A marker was not known to be written.
+    MarkerSentAgain = "marker_sent_again",
+    /// A reader of what is committed was sent an aborted record, and told so.
+    AbortedPassedOver = "aborted_passed_over",
+    /// It was told that an open transaction may change an offset.
+    OffsetUnstable = "offset_unstable",
 }
 
 /// How often each was reached.

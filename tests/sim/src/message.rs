@@ -5,10 +5,14 @@
 
 use std::collections::BTreeMap;
 
+use broker_core::coordinator::Unanswered;
+use broker_core::fetch::Isolation;
 use broker_core::fetcher::Fetch;
 use broker_core::follow::{Lineage, Piece};
-use broker_core::group::{Join, MemberId, Reply, Request, Stability, Unanswered};
+use broker_core::group::{Join, MemberId, Reply, Request, Stability};
 use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart, Offset};
+use broker_core::shard::Unwritten;
+use broker_core::transaction::{self, Add, Marker, Producer, TopicPartition, TransactionalId, Version};
 use bytes::Bytes;
 use controller_core::command::{self, Command, Heartbeat, HeartbeatReply, RegisterBroker};
 use controller_core::refusal::Refusal;
@@ -16,6 +20,7 @@ use metadata::batch::MetadataBatch;
 use metadata::ids::{
     BrokerEpoch, BrokerId, ControllerId, LeaderEpoch, MetadataOffset, PartitionId, ProducerId, Term,
 };
+use partition_log::AbortedTransaction;
 
 /// Somebody who takes part.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -128,6 +133,8 @@ pub enum ClientAsk {
         partition: PartitionId,
         /// One batch.
         batch: Bytes,
+        /// In whose transaction; its sequence is 0 then.
+        writer: Option<Writer>,
     },
     /// Read as a consumer.
     Fetch {
@@ -137,15 +144,47 @@ pub enum ClientAsk {
         offset: Offset,
         /// The leader epoch that the client believes in.
         leader_epoch: Option<LeaderEpoch>,
+        /// How far.
+        isolation: Isolation,
     },
-    /// Where do the partitions of every topic live?
+    /// Where do the partitions of the plain topics live?
     Locate,
+    /// And those of the others?
+    LocateOfTransactions,
     /// A producer id.
     ProducerId,
     /// Who coordinates this group?
     Coordinator(String),
     /// Something for the coordinator of a group.
     Group(String, Box<GroupAsk>),
+    /// Something for the coordinator of a transactional id.
+    Transaction(transaction::Request),
+    /// Commit an offset in a transaction.
+    Stage(Box<Stage>),
+}
+
+/// Who writes in a transaction.
+#[derive(Clone, Debug)]
+pub struct Writer {
+    /// Its transactional id.
+    pub id: TransactionalId,
+    /// Its id and epoch.
+    pub producer: Producer,
+    /// Which requests it speaks.
+    pub version: Version,
+}
+
+/// An offset that is committed in a transaction.
+#[derive(Clone, Debug)]
+pub struct Stage {
+    /// By whom.
+    pub writer: Writer,
+    /// For which group.
+    pub group: String,
+    /// Of which partition of the ledger.
+    pub partition: PartitionId,
+    /// A name that no other commit has.
+    pub commit: String,
 }
 
 /// What a member asks of its group's coordinator.
@@ -153,7 +192,7 @@ pub enum ClientAsk {
 pub enum GroupAsk {
     /// To join; the broker adds a text that no other newcomer gets.
     Join(Box<Join>),
-    /// Something else about its membership.
+    /// Something else, as the coordinator takes it.
     Member(Request),
     /// To remember offsets.
     Commit {
@@ -181,8 +220,10 @@ pub enum ClientAnswer {
     ProducerId(Option<ProducerId>),
     /// Who coordinates a group, if anybody.
     Coordinator(Option<BrokerId>),
-    /// Of a group's coordinator, except for offsets.
+    /// Of a group's coordinator, except for offsets; or why a coordinator gives no answer.
     Group(Result<Reply, Unanswered>),
+    /// Of a transaction's coordinator.
+    Transaction(transaction::Reply),
     /// Committed offsets, of partitions that there are.
     Offsets(Vec<(PartitionId, Option<i64>)>),
 }
@@ -190,6 +231,8 @@ pub enum ClientAnswer {
 /// Where a partition is, as a broker's metadata says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
+    /// The name of its topic.
+    pub topic: String,
     /// Who leads, if anybody.
     pub leader: Option<BrokerId>,
     /// In which epoch.
@@ -203,6 +246,8 @@ pub struct Place {
 pub struct Fetched {
     /// Whole batches.
     pub batches: Bytes,
+    /// The aborted transactions among them, for who reads what is committed.
+    pub aborted: Vec<AbortedTransaction>,
     /// The watermark.
     pub watermark: HighWatermark,
 }
@@ -244,6 +289,10 @@ pub enum Ask {
     LogEnd(PartitionId, LeaderEpoch),
     /// A follower wants to know where the leader's log starts.
     LogStart(PartitionId, LeaderEpoch),
+    /// A leader wants a partition in a transaction.
+    Verify(TransactionalId, Add),
+    /// A coordinator wants a marker written.
+    Mark(Marker, TopicPartition),
 }
 
 /// The answer.
@@ -257,6 +306,10 @@ pub enum Told {
     LogEnd(Option<LogEnd>),
     /// Of a leader.
     LogStart(Option<LogStart>),
+    /// Of a transaction's coordinator, if it is here and serves.
+    Verified(Option<transaction::Reply>),
+    /// Of a leader, for a marker.
+    Marked(Result<(), Unwritten>),
 }
 
 /// A leader's answer to a follower, for one partition.

@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
+use broker_core::transaction::Version;
 use controller_core::feed;
 use partition_log::{CleanerLimits, KeyRoom};
 
 use crate::chance::Chance;
-use crate::client::Habits;
+use crate::client::{Habits, Manners};
 use crate::network::Weather;
 
 /// A kind of fault.
@@ -202,6 +203,8 @@ pub enum Extra {
     Reassign,
     /// Topics that are compacted, and records with keys.
     Compaction,
+    /// Transactions, and the topic of their coordinators.
+    Transactions,
 }
 
 impl Extra {
@@ -216,6 +219,7 @@ impl Extra {
         Self::StopAll,
         Self::Reassign,
         Self::Compaction,
+        Self::Transactions,
     ];
 
     /// The name on the command line.
@@ -231,6 +235,7 @@ impl Extra {
             Self::StopAll => "stop-all",
             Self::Reassign => "reassign",
             Self::Compaction => "compaction",
+            Self::Transactions => "transactions",
         }
     }
 
@@ -252,6 +257,15 @@ pub struct Groups {
     pub patience: Duration,
     /// What members do.
     pub habits: Habits,
+}
+
+/// Transactional producers, and the topic of their coordinators.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Transactions {
+    /// Each of them.
+    pub writers: Vec<Manners>,
+    /// `transaction.state.log.num.partitions`
+    pub partitions: usize,
 }
 
 /// How the compacted topics of a run are cleaned.
@@ -323,6 +337,8 @@ pub struct Plan {
     pub groups: Option<Groups>,
     /// Compacted topics; some runs have them.
     pub compaction: Option<Compaction>,
+    /// Transactions; most runs with groups have them.
+    pub transactions: Option<Transactions>,
     /// How the network behaves.
     pub weather: Weather,
     /// Of a thousand proposals so many are refused out of the blue.
@@ -381,6 +397,7 @@ impl Plan {
             stray_reads_per_mille: *chance.pick(&[0, 100, 500]),
             groups: groups(seed).filter(|_| !limits.without.contains(&Extra::Groups)),
             compaction: compaction(seed, limits),
+            transactions: transactions(seed, limits),
             weather: weather(&mut chance),
             refused_per_mille: *chance.pick(&[0, 0, 20, 100]),
             safety: millis(chance.between(8_000, 20_000)),
@@ -475,7 +492,7 @@ impl Plan {
             .map(|fault| format!("{}@{:.1}s", fault.kind.name(), fault.at.as_secs_f32()))
             .collect();
         format!(
-            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}, {}+{} producers, {} readers, groups of {:?}, {:.1}s\n  faults: {}",
+            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}, {}+{} producers, {} readers, groups of {:?}, {:.1}s\n  faults: {}",
             self.seed,
             self.topology.controllers,
             self.topology.brokers,
@@ -489,6 +506,7 @@ impl Plan {
                 ""
             },
             self.compaction.map_or("", |_| ", compacted"),
+            self.transactions.as_ref().map_or("", |_| ", transactions"),
             self.idempotent,
             self.plain,
             self.readers,
@@ -515,6 +533,26 @@ fn groups(seed: u64) -> Option<Groups> {
             commit_interval: Duration::from_millis(*chance.pick(&[50, 100, 300])),
             restless_per_mille: *chance.pick(&[10, 30, 100]),
         },
+    })
+}
+
+fn transactions(seed: u64, limits: &Limits) -> Option<Transactions> {
+    let is_wanted = [Extra::Groups, Extra::Transactions]
+        .iter()
+        .all(|extra| !limits.without.contains(extra));
+    let mut chance = Chance::of(seed, "transactions");
+    groups(seed).filter(|_| is_wanted && chance.per_mille(700))?;
+    let count = u32::try_from(chance.between(1, 3)).expect("few");
+    let manners = |id: u32| Manners {
+        // It may share its id with the one before it.
+        id: id - u32::from(0 < id && chance.per_mille(300)),
+        version: *chance.pick(&[Version::Zero, Version::Two, Version::Two]),
+        pause: Duration::from_millis(*chance.pick(&[30, 100, 400])),
+        careless_per_mille: *chance.pick(&[30, 100, 200]),
+    };
+    Some(Transactions {
+        writers: (0..count).map(manners).collect(),
+        partitions: *chance.pick(&[1, 2]),
     })
 }
 

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::group::{OFFSETS, Settings};
+use broker_core::coordinator::{OFFSETS, Settings, TRANSACTIONS};
 use broker_core::lifecycle::Timing;
+use broker_core::{group, transaction};
 use controller_core::command::{CreateTopics, NewTopic};
 use controller_core::settings;
 use metadata::config::{NodeConfig, NodeId, Role, TopicDefaults};
@@ -53,10 +54,19 @@ pub fn log_config(config: &Config, image: &Image, topic: &str) -> LogConfig {
     }
 }
 
-/// Whether a topic is compacted in a run that compacts: the first one is, and that of the group coordinators.
+/// The topic that transactions write to.
+pub const LEDGER: &str = "ledger";
+
+/// Whether a topic is one of those that plain producers and consumers use, and that may be deleted.
+#[must_use]
+pub fn is_plain(topic: &str) -> bool {
+    ![OFFSETS, TRANSACTIONS, LEDGER].contains(&topic)
+}
+
+/// Whether a topic is compacted in a run that compacts: the first one is, and those that are not plain.
 #[must_use]
 pub fn may_be_compacted(topic: &str) -> bool {
-    ["topic-0", OFFSETS].contains(&topic)
+    topic == "topic-0" || !is_plain(topic)
 }
 
 /// Whether a topic that was there before has another `min.insync.replicas`.
@@ -75,6 +85,25 @@ pub fn min_in_sync_altered(before: &Image, after: &Image) -> bool {
 
 /// Leadership goes back to preferred replicas several times in a run.
 const REBALANCE_INTERVAL: Duration = Duration::from_secs(5);
+
+const COORDINATORS: Settings = Settings {
+    groups: group::Settings {
+        initial_rebalance_delay: Duration::from_millis(300),
+        session_timeout_ms_min: 100,
+        session_timeout_ms_max: 60_000,
+        members_max: 100,
+        offset_metadata_units_max: 4096,
+        offsets_retention: Duration::from_secs(7 * 24 * 3600),
+        expiry_interval: Duration::from_secs(600),
+    },
+    transactions: transaction::Settings {
+        timeout_ms_max: 60_000,
+        abort_interval: Duration::from_millis(300),
+        id_expiration_ms: 2_500,
+        expiry_interval: Duration::from_secs(1),
+        hold_max: Duration::from_millis(100),
+    },
+};
 
 /// The settings of every controller.
 #[must_use]
@@ -134,47 +163,50 @@ pub fn broker_config(plan: &Plan, id: i32) -> Config {
         checkpoint_interval: plan.checkpoint_interval,
         write_max: Duration::from_micros(500),
         groups: plan.groups.as_ref().map(|groups| GroupConfig {
-            settings: Settings {
-                initial_rebalance_delay: Duration::from_millis(300),
-                session_timeout_ms_min: 100,
-                session_timeout_ms_max: 60_000,
-                members_max: 100,
-                offset_metadata_units_max: 4096,
-                offsets_retention: Duration::from_secs(7 * 24 * 3600),
-                expiry_interval: Duration::from_secs(600),
-            },
+            settings: COORDINATORS,
             patience: groups.patience,
             seed: plan.seed,
         }),
     }
 }
 
-/// The place of the topic of the group coordinators, behind those of the plan's own topics.
+/// Every topic of a plan with the number of its partitions, the plain ones first. They are known by their places.
 #[must_use]
-pub fn offsets_place(plan: &Plan) -> Option<usize> {
-    plan.groups.as_ref().map(|_| plan.topics.len())
+pub fn topics(plan: &Plan) -> Vec<(String, usize)> {
+    let plain = plan
+        .topics
+        .iter()
+        .enumerate()
+        .map(|(place, count)| (format!("topic-{place}"), *count));
+    let groups = plan.groups.iter().map(|groups| (OFFSETS, groups.partitions));
+    let transactions = plan
+        .transactions
+        .iter()
+        .flat_map(|all| [(TRANSACTIONS, all.partitions), (LEDGER, 3)]);
+    plain
+        .chain(
+            groups
+                .chain(transactions)
+                .map(|(name, count)| (name.to_owned(), count)),
+        )
+        .collect()
 }
 
 /// The name of the topic at this place.
 #[must_use]
 pub fn topic_name(plan: &Plan, place: usize) -> String {
-    if place < plan.topics.len() {
-        format!("topic-{place}")
-    } else {
-        OFFSETS.to_owned()
-    }
+    topics(plan).swap_remove(place).0
 }
 
 /// The request for a topic of a plan.
 #[must_use]
 pub fn topic(plan: &Plan, place: usize, entropy: u128) -> CreateTopics {
     let number = |count: usize| Some(i32::try_from(count).expect("few"));
-    let of_groups = plan.groups.as_ref().map(|groups| groups.partitions);
-    let partitions = plan.topics.get(place).copied().or(of_groups);
+    let (name, partitions) = topics(plan).swap_remove(place);
     CreateTopics {
         topics: vec![NewTopic {
-            name: topic_name(plan, place),
-            partitions: partitions.and_then(number),
+            name,
+            partitions: number(partitions),
             replication_factor: number(plan.replication),
             configs: vec![(MIN_IN_SYNC.to_owned(), Some(plan.min_in_sync.to_string()))],
             ..NewTopic::default()

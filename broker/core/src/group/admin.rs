@@ -1,7 +1,9 @@
 //! Groups as administrators see them (G-54, G-57, G-58).
 
+use std::collections::BTreeSet;
+
 use super::classic::{Group, Member, State};
-use super::names::ReplyId;
+use super::names::{Key, ReplyId};
 use super::refusal::Refusal;
 use super::reply::{Described, DescribedMember, Listed, Reply};
 use super::tombstones;
@@ -45,8 +47,16 @@ impl Group {
         }
         let keys = self.offsets.keys();
         let offsets = keys.map(|(topic, partition)| (self.id.clone(), topic.clone(), *partition));
+        let offsets: BTreeSet<Key> = offsets.chain(work.staged.of(&self.id).cloned()).collect();
         let group = tombstones::of_group(self.id.clone());
-        tombstones::append(work, offsets.map(tombstones::of_offset).chain([group]).collect());
+        tombstones::append(
+            work,
+            offsets
+                .into_iter()
+                .map(tombstones::of_offset)
+                .chain([group])
+                .collect(),
+        );
         work.reply_when_written(to, Reply::Delete(Ok(())));
     }
 }

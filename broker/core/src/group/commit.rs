@@ -9,13 +9,14 @@ use super::names::{GroupId, ReplyId, TopicName};
 use super::record::{OffsetValue, Record};
 use super::refusal::Refusal;
 use super::reply::{FetchedTopic, Reply};
-use super::request::{Commit, CommittedOffset, Fetch};
-use super::work::{Settings, Then, Work};
+use super::request::{Commit, CommittedOffset, Fetch, Stability, Staging};
+use super::staged::Staged;
+use super::work::{Settings, Then, Transactional, Work};
 use super::{subscription, tombstones};
 
 impl Group {
-    /// Whether this commit may be made (G-45).
-    pub(super) fn admits_commit(&self, commit: &Commit) -> Result<(), Refusal> {
+    /// Whether this commit may be made (G-45). A producer need not name a member, nor wait for a rebalance (G-49).
+    pub(super) fn admits_commit(&self, commit: &Commit, staging: Option<Staging>) -> Result<(), Refusal> {
         let has_generation = 0 <= commit.generation.0;
         if !has_generation && self.state == State::Empty {
             return Ok(());
@@ -25,10 +26,10 @@ impl Group {
             if commit.generation != self.generation {
                 return Err(Refusal::IllegalGeneration);
             }
-        } else if self.state != State::Empty {
+        } else if staging.is_none() {
             return Err(Refusal::UnknownMember);
         }
-        if self.state == State::Completing {
+        if self.state == State::Completing && staging.is_none() {
             return Err(Refusal::RebalanceInProgress);
         }
         Ok(())
@@ -36,7 +37,7 @@ impl Group {
 }
 
 /// Writes a commit that is admitted; offsets whose metadata is too long are refused one by one (G-47).
-pub(super) fn commit(work: &mut Work<'_>, to: ReplyId, commit: Commit) {
+pub(super) fn commit(work: &mut Work<'_>, to: ReplyId, commit: Commit, staging: Option<Staging>) {
     let retention = commit
         .retention
         .map(|kept| i64::try_from(kept.as_millis()).unwrap_or(i64::MAX));
@@ -52,7 +53,7 @@ pub(super) fn commit(work: &mut Work<'_>, to: ReplyId, commit: Commit) {
         }
     }
     if !records.is_empty() {
-        work.append(records, Then::Rest);
+        work.append_in(staging.map(Transactional::Offsets), records, Then::Rest);
     }
     work.reply_when_written(to, Reply::Commit(Ok(results)));
 }
@@ -79,8 +80,24 @@ fn record(group: &GroupId, offset: CommittedOffset, committed_ms: i64, expires_m
     }
 }
 
-/// What is committed, of a group that may not exist (G-50).
-pub(super) fn fetch(group: Option<&Group>, fetch: Fetch) -> Vec<FetchedTopic> {
+/// What is committed, of a group that may not exist (G-50, G-51).
+pub(super) fn fetch(group: Option<&Group>, staged: &Staged, fetch: Fetch) -> Vec<FetchedTopic> {
+    let (name, stability) = (fetch.group.clone(), fetch.stability);
+    let mut topics = committed(group, fetch);
+    if stability == Stability::AfterPendingWrites {
+        for topic in &mut topics {
+            for (index, value) in &mut topic.partitions {
+                if staged.has(&(name.clone(), topic.name.clone(), *index)) {
+                    *value = None;
+                    topic.unstable.insert(*index);
+                }
+            }
+        }
+    }
+    topics
+}
+
+fn committed(group: Option<&Group>, fetch: Fetch) -> Vec<FetchedTopic> {
     let none = BTreeMap::new();
     let offsets = group.map_or(&none, |group| &group.offsets);
     let Some(topics) = fetch.topics else {
@@ -96,6 +113,7 @@ pub(super) fn fetch(group: Option<&Group>, fetch: Fetch) -> Vec<FetchedTopic> {
         FetchedTopic {
             partitions: topic.partitions.iter().copied().map(partition).collect(),
             name: topic.name,
+            unstable: BTreeSet::new(),
         }
     };
     topics.into_iter().map(topic).collect()
@@ -110,6 +128,7 @@ fn all(offsets: &BTreeMap<(TopicName, i32), OffsetValue>) -> Vec<FetchedTopic> {
             _ => topics.push(FetchedTopic {
                 name: name.clone(),
                 partitions: vec![committed],
+                unstable: BTreeSet::new(),
             }),
         }
     }

@@ -10,8 +10,8 @@ use super::classic::{Group, State};
 use super::names::GroupId;
 use super::record::{OffsetValue, Record};
 use super::subscription;
-use super::timers::Timer;
 use super::tombstones::{self, Pending};
+use super::work::Timer;
 use super::work::{Effect, Expired, Work};
 
 /// Sets the time of the next look.
@@ -24,7 +24,8 @@ pub(super) fn look_later(work: &mut Work<'_>) {
 pub(super) fn look<'a>(work: &mut Work<'_>, groups: impl Iterator<Item = &'a Group>) {
     let pending = tombstones::pending(work);
     let records = work.writes.queue.iter().flat_map(|write| &write.records);
-    let busy: BTreeSet<GroupId> = records.map(|record| record.group().clone()).collect();
+    let staged = pending.keys().map(|(group, ..)| group);
+    let busy: BTreeSet<GroupId> = records.map(Record::group).chain(staged).cloned().collect();
     let mut all = Vec::new();
     for group in groups {
         let gone = expired_offsets(work, group, &pending);

@@ -2,17 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use metadata::ids::TopicId;
+use metadata::ids::{ProducerId, TopicId};
 use metadata::image::Image;
 use metadata::uuid::Uuid;
 
 use super::classic::{Group, Member, State};
 use super::expiry;
-use super::names::{GroupId, MemberId, Stamp};
-use super::record::{GroupValue, MemberValue, Record};
+use super::names::{GroupId, Key, MemberId, Stamp};
+use super::record::{GroupValue, MemberValue, OffsetValue, Record};
 use super::request::{Client, Protocol};
 use super::shard::Shard;
+use super::work::Transactional;
 use crate::mutants::{Mutant, is_selected};
+use crate::transaction::Decision;
 
 impl Shard {
     /// Takes in a record from the log, before anybody is served. Records come in the order of the log. Compaction leaves
@@ -27,7 +29,8 @@ impl Shard {
                     .get_mut(&group)
                     .map(|held| std::mem::take(&mut held.offsets));
                 self.groups.remove(&group);
-                if let Some(offsets) = kept.filter(|offsets| !offsets.is_empty()) {
+                let has_staged = self.around.staged.of(&group).next().is_some();
+                if let Some(offsets) = kept.filter(|offsets| has_staged || !offsets.is_empty()) {
                     let mut simple = Group::new(group.clone(), 0);
                     simple.offsets = offsets;
                     simple.is_written = true;
@@ -42,6 +45,23 @@ impl Shard {
                 let restored = restored(group.clone(), value, offsets.unwrap_or_default());
                 self.groups.insert(group, restored);
             }
+        }
+    }
+
+    /// Takes in a record of a transaction from the log.
+    pub fn replay_staged(&mut self, producer: ProducerId, record: Record) {
+        self.stage(producer, record, 0);
+    }
+
+    /// Takes in a marker.
+    pub fn replay_marker(&mut self, producer: ProducerId, mut decision: Decision) {
+        if is_selected(Mutant::AbortedOffsetsCount) {
+            decision = Decision::Commit;
+        }
+        for ((group, topic, partition), value) in self.around.staged.end(producer, decision) {
+            self.written_group(group, value.committed_ms)
+                .offsets
+                .insert((topic, partition), value);
         }
     }
 
@@ -60,7 +80,7 @@ impl Shard {
 
     /// An offset with an end of its own is written without the id of its topic (G-48). It gets that of the topic which has
     /// the name, or one that no topic has, so that it goes with its topic like any other (G-56).
-    pub(super) fn identify_topics(&mut self, image: &Image) {
+    pub(crate) fn identify_topics(&mut self, image: &Image) {
         for ((name, _), value) in self.groups.values_mut().flat_map(|group| &mut group.offsets) {
             value.topic.get_or_insert_with(|| {
                 let named = image.topic_named(name.as_str());
@@ -69,8 +89,21 @@ impl Shard {
         }
     }
 
-    /// A record that was written here is committed. What it says of membership is known already.
-    pub(super) fn committed(&mut self, record: Record, at: Stamp) {
+    /// A write of this shard is committed.
+    pub(super) fn all_committed(&mut self, records: Vec<Record>, part: Option<Transactional>, at: Stamp) {
+        match part {
+            None => records.into_iter().for_each(|record| self.committed(record, at)),
+            Some(Transactional::Offsets(staging)) => {
+                for record in records {
+                    self.stage(staging.producer.id, record, at.wall_ms);
+                }
+            }
+            Some(Transactional::Marker(marker)) => self.replay_marker(marker.producer.id, marker.decision),
+        }
+    }
+
+    /// What a record says of membership is known already.
+    fn committed(&mut self, record: Record, at: Stamp) {
         match record {
             Record::Offset { .. } => self.replay_offset(record, at.wall_ms),
             Record::Group {
@@ -86,8 +119,8 @@ impl Shard {
                     return;
                 };
                 // Somebody may have joined since, or come with offsets.
-                held.is_written = !held.offsets.is_empty();
-                if held.state == State::Empty && held.offsets.is_empty() {
+                held.is_written = !held.offsets.is_empty() || self.around.staged.of(&group).next().is_some();
+                if held.state == State::Empty && !held.is_written {
                     self.groups.remove(&group);
                 }
             }
@@ -95,35 +128,55 @@ impl Shard {
     }
 
     fn replay_offset(&mut self, record: Record, wall_ms: i64) {
-        let Record::Offset {
+        match offset_of(record) {
+            Some((key, Some(value))) => {
+                self.around.staged.outdate(&key);
+                self.written_group(key.0, wall_ms)
+                    .offsets
+                    .insert((key.1, key.2), value);
+            }
+            Some((key, None)) => {
+                self.around.staged.forget(&key);
+                if let Some(held) = self.groups.get_mut(&key.0) {
+                    held.offsets.remove(&(key.1, key.2));
+                }
+            }
+            None => {}
+        }
+    }
+
+    fn stage(&mut self, producer: ProducerId, record: Record, wall_ms: i64) {
+        if let Some((key, Some(value))) = offset_of(record) {
+            self.written_group(key.0.clone(), wall_ms);
+            self.around.staged.stage(producer, key, value);
+        }
+    }
+
+    /// A group of which something is in the log; a simple one if that is all.
+    fn written_group(&mut self, group: GroupId, wall_ms: i64) -> &mut Group {
+        let held = self.groups.entry(group.clone());
+        let held = held.or_insert_with(|| Group::new(group, wall_ms));
+        held.is_written = true;
+        held
+    }
+}
+
+fn offset_of(record: Record) -> Option<(Key, Option<OffsetValue>)> {
+    match record {
+        Record::Offset {
             group,
             topic,
             partition,
             value,
-        } = record
-        else {
-            return;
-        };
-        match value {
-            Some(value) => {
-                let held = self.groups.entry(group.clone());
-                let held = held.or_insert_with(|| Group::new(group, wall_ms));
-                held.is_written = true;
-                held.offsets.insert((topic, partition), value);
-            }
-            None => {
-                if let Some(held) = self.groups.get_mut(&group) {
-                    held.offsets.remove(&(topic, partition));
-                }
-            }
-        }
+        } => Some(((group, topic, partition), value)),
+        Record::Group { .. } => None,
     }
 }
 
 fn restored(
     id: GroupId,
     value: GroupValue,
-    offsets: BTreeMap<(super::TopicName, i32), super::OffsetValue>,
+    offsets: BTreeMap<(super::TopicName, i32), OffsetValue>,
 ) -> Group {
     let mut group = Group::new(id, value.since_ms.unwrap_or(0));
     group.state = if value.members.is_empty() {

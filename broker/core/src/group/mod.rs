@@ -3,7 +3,7 @@
 //! A [`Shard`] takes a [`Request`] or what became of a write, changes the groups' membership, and says what must be
 //! appended and answered. Membership between two rebalances is soft: it is only written when a rebalance ends. Offsets
 //! count when their record is committed, in the order of the log, so that nobody ever reads one that could be lost.
-//! A successor gets everything by [`Shard::replay`].
+//! Those of a transaction are staged until its marker is committed too. A successor gets everything by [`Shard::replay`].
 //!
 //! ```text
 //!   Request ─► step ─► Append(write, records) ──► the shell writes them
@@ -18,26 +18,20 @@ mod commit;
 mod expiry;
 mod load;
 mod names;
-mod place;
-mod post;
 mod record;
 mod refusal;
 mod reply;
 mod request;
 mod shard;
+mod staged;
 mod subscription;
 #[cfg(test)]
-mod tests;
-mod timers;
+pub(crate) mod tests;
 mod tombstones;
 mod work;
 
 pub use classic::State;
-pub use names::{Generation, GroupId, InstanceId, MemberId, ReplyId, Stamp, TopicName, WriteId};
-pub use place::{OFFSETS, coordinated_by, partition_of, place_of};
-pub use post::{
-    Committed, Post, PostChange, Posts, Unanswered, committed, leads, load_end, outcome_of, pause, unappended,
-};
+pub use names::{Generation, GroupId, InstanceId, MemberId, TopicName};
 pub use record::{GroupValue, MemberValue, OffsetValue, Record};
 pub use refusal::Refusal;
 pub use reply::{
@@ -45,8 +39,7 @@ pub use reply::{
 };
 pub use request::{
     Client, Commit, CommittedOffset, Fetch, FetchTopic, Heartbeat, Join, JoinAbilities, Leave, Protocol,
-    Request, Stability, Sync,
+    Request, Stability, Staging, Sync,
 };
 pub use shard::Shard;
-pub use tombstones::TOMBSTONES_BYTES_MAX;
-pub use work::{Effect, Event, Expired, Outcome, Settings};
+pub use work::{Effect, Event, Expired, Settings, Transactional};

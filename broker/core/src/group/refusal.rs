@@ -1,5 +1,7 @@
 //! Why a shard refuses.
 
+use crate::shard::Unwritten;
+
 /// Why a shard does not do what it is asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Refusal {
@@ -42,13 +44,7 @@ pub enum Refusal {
     /// `offset.metadata.max.bytes` (G-47).
     #[error("the metadata is too long")]
     MetadataTooLarge,
-    /// What follows from it cannot be written now.
-    #[error("it cannot be written now")]
-    WriteUnavailable,
-    /// What follows from it cannot be written here: another broker leads.
-    #[error("another broker leads")]
-    WriteElsewhere,
-    /// What follows from it can never be written.
-    #[error("it cannot be written")]
-    WriteImpossible,
+    /// What follows from it was not written (G-2).
+    #[error(transparent)]
+    Unwritten(Unwritten),
 }

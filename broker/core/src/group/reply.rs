@@ -1,5 +1,7 @@
 //! What a shard answers: Kafka's responses without their wire form.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 
 use super::classic::State;
@@ -15,6 +17,8 @@ pub struct FetchedTopic {
     pub name: TopicName,
     /// Partition and what is committed, in the order asked, or in that of the partitions.
     pub partitions: Vec<(i32, Option<OffsetValue>)>,
+    /// Those of them of which nothing is told while a transaction is open (G-51).
+    pub unstable: BTreeSet<i32>,
 }
 
 /// A member of the next generation.
@@ -119,6 +123,8 @@ pub enum Reply {
     Leave(Result<Vec<Result<(), Refusal>>, Refusal>),
     /// To a commit: one result for each offset, in their order.
     Commit(Result<Vec<Result<(), Refusal>>, Refusal>),
+    /// To a marker, when what it commits can be fetched (BC-106).
+    End(Result<(), Refusal>),
     /// To a fetch.
     Fetch(Vec<FetchedTopic>),
     /// To a description; nothing if there is no such group.
@@ -143,6 +149,7 @@ impl Reply {
             Self::Sync(_) => Self::Sync(Err(why)),
             Self::Leave(_) => Self::Leave(Err(why)),
             Self::Commit(_) => Self::Commit(Err(why)),
+            Self::End(_) => Self::End(Err(why)),
             Self::Delete(_) => Self::Delete(Err(why)),
             Self::DeleteOffsets(_) => Self::DeleteOffsets(Err(why)),
             kept @ (Self::Join(Err(_))

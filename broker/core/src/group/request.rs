@@ -7,6 +7,7 @@ use metadata::ids::TopicId;
 
 use super::names::{Generation, GroupId, InstanceId, MemberId, TopicName};
 use super::refusal::Refusal;
+use crate::transaction::{Guard, Marker, Producer};
 
 /// A question to a shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +22,10 @@ pub enum Request {
     Leave(Leave),
     /// Remember offsets.
     Commit(Commit),
+    /// Remember offsets if a transaction commits.
+    Stage(Staging, Commit),
+    /// A transaction ends.
+    End(Marker),
     /// Give offsets back.
     Fetch(Fetch),
     /// What is this group?
@@ -145,6 +150,15 @@ pub struct Commit {
     pub offsets: Vec<CommittedOffset>,
 }
 
+/// The transaction of a TxnOffsetCommit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Staging {
+    /// Whose.
+    pub producer: Producer,
+    /// None where nobody verifies (T-20).
+    pub guard: Option<Guard>,
+}
+
 /// One offset of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommittedOffset {
@@ -167,7 +181,7 @@ pub struct CommittedOffset {
 pub enum Stability {
     /// What is committed now.
     Any,
-    /// The same, after everything that is being written (G-2, G-51).
+    /// The same, after everything that is being written, and not what an open transaction may still change (G-2, G-51).
     AfterPendingWrites,
 }
 

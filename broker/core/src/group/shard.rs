@@ -9,10 +9,11 @@ use super::classic::{Group, without_repetitions};
 use super::names::{GroupId, ReplyId, Stamp, WriteId};
 use super::refusal::Refusal;
 use super::reply::Reply;
-use super::request::{Commit, Fetch, Join, Request, Stability};
-use super::timers::{Timer, Timers};
-use super::work::{Around, Effect, Event, Outcome, Settings, Then, Write, Writes};
+use super::request::{Commit, Fetch, Join, Request, Stability, Staging};
+use super::staged::Staged;
+use super::work::{Around, Effect, Event, Settings, Then, Timer, Transactional, Write, Writes};
 use super::{commit, expiry};
+use crate::shard::{Outcome, Timers, Unwritten};
 use crate::time::Moment;
 
 /// The groups of one partition of `__consumer_offsets`, on the broker that leads it.
@@ -31,6 +32,7 @@ impl Shard {
             around: Around {
                 settings,
                 timers: Timers::default(),
+                staged: Staged::default(),
                 writes: Writes::default(),
             },
         }
@@ -67,7 +69,8 @@ impl Shard {
     #[must_use]
     pub fn topics(&self) -> BTreeSet<TopicId> {
         let offsets = self.groups.values().flat_map(|group| group.offsets.values());
-        offsets.filter_map(|offset| offset.topic).collect()
+        let staged = self.around.staged.newest().filter_map(|(_, value)| value);
+        offsets.chain(staged).filter_map(|offset| offset.topic).collect()
     }
 
     /// How many groups there are.
@@ -97,7 +100,12 @@ impl Shard {
                 }
                 Err(why) => work.reply(to, Reply::Leave(Err(why))),
             },
-            Request::Commit(commit) => self.commit(out, at, to, commit),
+            Request::Commit(commit) => self.commit(out, at, to, commit, None),
+            Request::Stage(staging, commit) => self.commit(out, at, to, commit, Some(staging)),
+            Request::End(marker) => {
+                work.append_in(Some(Transactional::Marker(marker)), Vec::new(), Then::Rest);
+                work.reply_when_written(to, Reply::End(Ok(())));
+            }
             Request::Fetch(fetch) => self.fetch(out, to, fetch),
             Request::Describe(group) => {
                 let group = self.groups.get(&group).filter(|group| group.is_written);
@@ -144,13 +152,20 @@ impl Shard {
         }
     }
 
-    fn commit(&mut self, out: &mut Vec<Effect>, at: Stamp, to: ReplyId, commit: Commit) {
+    fn commit(
+        &mut self,
+        out: &mut Vec<Effect>,
+        at: Stamp,
+        to: ReplyId,
+        commit: Commit,
+        staging: Option<Staging>,
+    ) {
         let mut work = self.around.work(out, at);
         let admitted = match self.groups.get(&commit.group) {
             // Outside of a group nobody has to be known (G-44).
             None if commit.generation.0 < 0 => Ok(()),
             None => Err(commit.stranger),
-            Some(group) => group.admits_commit(&commit),
+            Some(group) => group.admits_commit(&commit, staging),
         };
         if let Err(why) = admitted {
             return work.reply(to, Reply::Commit(Err(why)));
@@ -158,7 +173,7 @@ impl Shard {
         if let Some(group) = self.groups.get(&commit.group) {
             group.heard(&mut work, &commit.member);
         }
-        commit::commit(&mut work, to, commit);
+        commit::commit(&mut work, to, commit, staging);
     }
 
     fn fetch(&mut self, out: &mut Vec<Effect>, to: ReplyId, fetch: Fetch) {
@@ -168,8 +183,12 @@ impl Shard {
             last.followers.push((to, fetch));
             return;
         }
+        self.fetch_now(out, to, fetch);
+    }
+
+    fn fetch_now(&self, out: &mut Vec<Effect>, to: ReplyId, fetch: Fetch) {
         let group = self.groups.get(&fetch.group);
-        let reply = Reply::Fetch(commit::fetch(group, fetch));
+        let reply = Reply::Fetch(commit::fetch(group, &self.around.staged, fetch));
         out.push(Effect::Reply { to, reply });
     }
 
@@ -217,7 +236,7 @@ impl Shard {
         let Some(write) = self.around.writes.get(id) else {
             return;
         };
-        let why = Refusal::WriteUnavailable;
+        let why = Refusal::Unwritten(Unwritten::Unavailable);
         let (then, replies) = (write.then.take(), std::mem::take(&mut write.replies));
         refuse(out, replies, why);
         if let Some(then) = then {
@@ -228,14 +247,12 @@ impl Shard {
     fn settle(&mut self, out: &mut Vec<Effect>, at: Stamp, write: Write, outcome: Outcome) {
         let result = match outcome {
             Outcome::Committed => Ok(()),
-            Outcome::Refused(why) => Err(why),
-            Outcome::Overdue => Err(Refusal::WriteUnavailable),
+            Outcome::Refused(why) => Err(Refusal::Unwritten(why)),
+            Outcome::Overdue => Err(Refusal::Unwritten(Unwritten::Unavailable)),
         };
         match result {
             Ok(()) => {
-                for record in write.records {
-                    self.committed(record, at);
-                }
+                self.all_committed(write.records, write.transactional, at);
                 let replies = write.replies.into_iter();
                 out.extend(replies.map(|(to, reply)| Effect::Reply { to, reply }));
             }
@@ -245,14 +262,7 @@ impl Shard {
             self.go_on(out, at, write.id, then, result);
         }
         for (to, fetch) in write.followers {
-            self.fetch(
-                out,
-                to,
-                Fetch {
-                    stability: Stability::Any,
-                    ..fetch
-                },
-            );
+            self.fetch_now(out, to, fetch);
         }
     }
 

@@ -4,21 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use super::names::{GroupId, TopicName};
+use super::names::{GroupId, Key};
 use super::record::{OffsetValue, Record};
 use super::work::{Then, Work};
+use crate::shard;
 
-/// Tombstones that are written together take no more than this, unless one alone does. Far below the usual
-/// `max.message.bytes`, which an operator may have lowered: what is too large once is too large at every try.
-pub const TOMBSTONES_BYTES_MAX: usize = 16_000;
-
-/// What a tombstone takes in a batch beside its names, at most.
-const FRAME_BYTES: usize = 32;
-
-/// What an offset is written under.
-pub(super) type Key = (GroupId, TopicName, i32);
-
-/// The newest of what is being written for each key.
+/// The newest of what is being written for each key, or waits for its marker.
 pub(super) type Pending = BTreeMap<Key, Option<OffsetValue>>;
 
 pub(super) fn pending(work: &Work<'_>) -> Pending {
@@ -32,7 +23,11 @@ pub(super) fn pending(work: &Work<'_>) -> Pending {
         } => Some(((group.clone(), topic.clone(), *partition), value.clone())),
         Record::Group { .. } => None,
     });
-    offsets.collect()
+    let staged = work
+        .staged
+        .newest()
+        .map(|(key, value)| (key.clone(), value.cloned()));
+    staged.chain(offsets).collect()
 }
 
 pub(super) fn of_offset((group, topic, partition): Key) -> Record {
@@ -50,25 +45,16 @@ pub(super) fn of_group(group: GroupId) -> Record {
 
 /// Appends them in their order, in as many writes as it takes.
 pub(super) fn append(work: &mut Work<'_>, tombstones: Vec<Record>) {
-    let (mut part, mut size) = (Vec::new(), 0);
-    for tombstone in tombstones {
-        let more = size_of(&tombstone);
-        if !part.is_empty() && TOMBSTONES_BYTES_MAX < size + more {
-            work.append(std::mem::take(&mut part), Then::More);
-            size = 0;
-        }
-        part.push(tombstone);
-        size += more;
-    }
-    if !part.is_empty() {
-        work.append(part, Then::Rest);
+    let mut parts = shard::in_parts(tombstones, name_bytes).into_iter().peekable();
+    while let Some(part) = parts.next() {
+        work.append(part, parts.peek().map_or(Then::Rest, |_| Then::More));
     }
 }
 
-fn size_of(tombstone: &Record) -> usize {
+fn name_bytes(tombstone: &Record) -> usize {
     let topic = match tombstone {
         Record::Offset { topic, .. } => topic.as_str().len(),
         Record::Group { .. } => 0,
     };
-    FRAME_BYTES + tombstone.group().as_str().len() + topic
+    tombstone.group().as_str().len() + topic
 }

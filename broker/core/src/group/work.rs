@@ -11,8 +11,10 @@ use super::names::{Generation, GroupId, InstanceId, MemberId, ReplyId, Stamp, Wr
 use super::record::Record;
 use super::refusal::Refusal;
 use super::reply::{NotJoined, Reply};
-use super::request::{Fetch, Request};
-use super::timers::Timers;
+use super::request::{Fetch, Request, Staging};
+use super::staged::Staged;
+use crate::shard::{Outcome, Timers};
+use crate::transaction::Marker;
 
 /// What the shell configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +57,8 @@ pub enum Effect {
         write: WriteId,
         /// What to append.
         records: Vec<Record>,
+        /// In whose transaction.
+        transactional: Option<Transactional>,
     },
     /// Answer.
     Reply {
@@ -78,15 +82,26 @@ pub struct Expired {
     pub with_group: bool,
 }
 
-/// What became of a write.
+/// What a write is to a producer's transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// Every in-sync replica has it.
-    Committed,
-    /// It is in no log and never will be.
-    Refused(Refusal),
-    /// It is in the log, and nobody can wait any longer. It counts as soon as it is committed.
-    Overdue,
+pub enum Transactional {
+    /// Its records are a part of it.
+    Offsets(Staging),
+    /// It has no records, and ends it.
+    Marker(Marker),
+}
+
+/// What a timer is for.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Timer {
+    /// A member, or an id that was handed out, was silent for too long.
+    Session(GroupId, MemberId),
+    /// Members had their time to join.
+    Join(GroupId),
+    /// Members had their time to ask for their assignment.
+    Sync(GroupId),
+    /// It is time to look for offsets and groups that have expired.
+    Expiry,
 }
 
 /// What a group does when a write is settled.
@@ -120,6 +135,7 @@ pub(super) enum Then {
 pub(super) struct Write {
     pub id: WriteId,
     pub records: Vec<Record>,
+    pub transactional: Option<Transactional>,
     pub then: Option<Then>,
     /// Answers that are given when it is committed.
     pub replies: Vec<(ReplyId, Reply)>,
@@ -136,11 +152,12 @@ pub(super) struct Writes {
 }
 
 impl Writes {
-    fn begin(&mut self, records: Vec<Record>, then: Then) -> WriteId {
+    fn begin(&mut self, records: Vec<Record>, transactional: Option<Transactional>, then: Then) -> WriteId {
         self.last.0 += 1;
         self.queue.push_back(Write {
             id: self.last,
             records,
+            transactional,
             then: Some(then),
             replies: Vec::new(),
             followers: Vec::new(),
@@ -165,7 +182,8 @@ impl Writes {
 #[derive(Clone, Debug)]
 pub(super) struct Around {
     pub settings: Settings,
-    pub timers: Timers,
+    pub timers: Timers<Timer>,
+    pub staged: Staged,
     pub writes: Writes,
 }
 
@@ -175,6 +193,7 @@ impl Around {
         Work {
             settings: &self.settings,
             timers: &mut self.timers,
+            staged: &self.staged,
             writes: &mut self.writes,
             out,
             at,
@@ -186,7 +205,8 @@ impl Around {
 /// What a group needs around it while it decides.
 pub(super) struct Work<'a> {
     pub settings: &'a Settings,
-    pub timers: &'a mut Timers,
+    pub timers: &'a mut Timers<Timer>,
+    pub staged: &'a Staged,
     pub writes: &'a mut Writes,
     pub out: &'a mut Vec<Effect>,
     pub at: Stamp,
@@ -207,8 +227,22 @@ impl Work<'_> {
 
     /// Appends.
     pub fn append(&mut self, records: Vec<Record>, then: Then) -> WriteId {
-        let write = self.writes.begin(records.clone(), then);
-        self.out.push(Effect::Append { write, records });
+        self.append_in(None, records, then)
+    }
+
+    /// Appends what may be a part of a transaction.
+    pub fn append_in(
+        &mut self,
+        transactional: Option<Transactional>,
+        records: Vec<Record>,
+        then: Then,
+    ) -> WriteId {
+        let write = self.writes.begin(records.clone(), transactional, then);
+        self.out.push(Effect::Append {
+            write,
+            records,
+            transactional,
+        });
         self.wrote = Some(write);
         write
     }

@@ -7,14 +7,14 @@ use std::io::IoSlice;
 
 use bytes::Bytes;
 use host::WallMs;
-use wire::batch::{Batch, BatchError, BatchHeader, Batches};
+use wire::batch::{Batch, BatchError, BatchHeader, Batches, Marker};
 
 use super::Log;
 use super::active::AgeFrom;
 use super::roll::Rolled;
 use super::validate::{Origin, admit, check_size};
 use crate::errors::{AppendError, AppendRefusal, LogFault};
-use crate::producers::{SequencedBatch, replay};
+use crate::producers::{InTransaction, SequencedBatch, replay};
 use crate::types::{LeaderEpoch, Offset};
 
 /// Around an append at the leader.
@@ -91,6 +91,20 @@ impl Log {
     /// # Errors
     /// The first rule that it breaks; faults of the disk. The log is then as before.
     pub fn append_as_leader(&mut self, batch: &Batch, append: LeaderAppend) -> Result<Appended, AppendError> {
+        self.append_in(None, batch, append)
+    }
+
+    /// As [`Log::append_as_leader`], for what may be a part of a transaction. Records that come without their guard are taken
+    /// on the producer's word.
+    ///
+    /// # Errors
+    /// The same, and what T-20 and T-27 refuse.
+    pub fn append_in(
+        &mut self,
+        transaction: Option<InTransaction>,
+        batch: &Batch,
+        append: LeaderAppend,
+    ) -> Result<Appended, AppendError> {
         let mut admitted = admit(batch, &self.config, append.origin, append.now)?;
         let header = &mut admitted.header;
         if header.length != batch.header.length {
@@ -104,12 +118,12 @@ impl Log {
             }
             .into());
         }
-        if append.origin == Origin::Client {
-            if let Some(original) = self.producers.duplicate_of(header) {
-                return Ok(self.recognised(&original));
-            }
-            self.producers.check(header)?;
+        if append.origin == Origin::Client
+            && let Some(original) = self.producers.duplicate_of(header)
+        {
+            return Ok(self.recognised(&original));
         }
+        self.check_producer(transaction, batch, append)?;
         header.base_offset = self.bounds.log_end.0;
         header.partition_leader_epoch = append.leader_epoch.0;
         let head = header.to_bytes();
@@ -122,6 +136,9 @@ impl Log {
         };
         let header = *header;
         let rolled = self.store(&stored, &parts, &markers, append.now)?;
+        if let Some(part) = transaction {
+            self.guards.appended(&header, part);
+        }
         let appends_time = header.attributes.timestamp_type() == wire::batch::TimestampType::LogAppendTime;
         Ok(Appended {
             first: Offset(header.base_offset),
@@ -132,6 +149,27 @@ impl Log {
             size_bytes: u32::try_from(header.size()).expect("a batch fits into its segment"),
             sync: self.sync_need(rolled),
         })
+    }
+
+    /// Whether the batch may follow what its producer wrote.
+    fn check_producer(
+        &self,
+        transaction: Option<InTransaction>,
+        batch: &Batch,
+        append: LeaderAppend,
+    ) -> Result<(), AppendRefusal> {
+        let (producers, header) = (&self.producers, &batch.header);
+        match (transaction, Marker::of(batch)) {
+            (Some(InTransaction::Records(guard)), _) => {
+                self.guards.check(producers, header, guard, append.leader_epoch)?;
+            }
+            (Some(InTransaction::Marker(epochs)), Some(marker)) => producers.check_marker(marker, epochs)?,
+            _ => {}
+        }
+        match append.origin {
+            Origin::Client => producers.check(header),
+            Origin::Coordinator => Ok(()),
+        }
     }
 
     fn recognised(&self, original: &SequencedBatch) -> Appended {

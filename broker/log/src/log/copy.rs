@@ -264,6 +264,7 @@ impl Log {
         self.recovery_point = self.bounds.log_end;
         self.snapshot_at = Some(self.bounds.log_end);
         (self.identity, self.small_files) = (Identity::Durable, SmallFiles::AsWritten);
+        self.seals.clear();
         self.active.torn = false;
     }
 }

@@ -16,6 +16,7 @@ mod save;
 mod small_files;
 mod sync;
 mod syncs;
+mod transactions;
 mod truncate;
 mod validate;
 mod view;
@@ -35,8 +36,9 @@ use crate::config::LogConfig;
 use crate::epochs::EpochHistory;
 use crate::errors::LogFault;
 use crate::files::{LogHost, PARTITION_METADATA, write_whole};
-use crate::producers::Producers;
+use crate::producers::{Guards, Producers};
 use crate::segment::Segment;
+use crate::segment::seals::Seals;
 use crate::types::{LeaderEpoch, Offset, TopicId};
 
 pub(crate) use self::active::{Active, AgeFrom};
@@ -48,6 +50,7 @@ pub use self::replace::Replaced;
 pub use self::retention::{DeletedSegment, RetentionRule};
 pub(crate) use self::small_files::read_snapshot;
 pub use self::sync::{SyncJob, Synced};
+pub use self::transactions::ActiveProducer;
 pub(crate) use self::validate::time_of;
 pub use self::validate::{Origin, ProduceVersionLimits, check_payload};
 pub use self::view::{AbortedTransaction, Bounds, FileSlice, FirstBatch, ReadView, TimestampedOffset};
@@ -67,6 +70,9 @@ pub struct Log {
     epochs: Arc<EpochHistory>,
     epochs_file: EpochsFile,
     producers: Producers,
+    guards: Guards,
+    /// What `txnindex-checkpoint` says.
+    seals: Seals,
     /// The newest snapshot of the producers stands at this offset.
     snapshot_at: Option<Offset>,
     unsynced: Unsynced,
@@ -161,6 +167,7 @@ impl Log {
             epochs: EpochHistory::default(),
             epochs_file: EpochsFile::Current,
             producers: Producers::default(),
+            seals: Seals::new(),
             snapshot_at: None,
             names: Names::Changed,
         }))
@@ -219,6 +226,8 @@ impl Log {
             epochs,
             epochs_file: parts.epochs_file,
             producers: parts.producers,
+            guards: Guards::default(),
+            seals: parts.seals,
             unsynced: Unsynced {
                 names: parts.names,
                 ..Unsynced::default()
@@ -324,6 +333,10 @@ impl Log {
             .producers
             .first_unstable(high_watermark)
             .unwrap_or(high_watermark);
+        #[cfg(feature = "mutants")]
+        if crate::mutants::stable_past_open_transaction() {
+            return high_watermark;
+        }
         unstable
             .min(high_watermark)
             .max(self.bounds.log_start.min(high_watermark))
@@ -358,6 +371,7 @@ impl Log {
 
     /// Forgets producers that have been silent for too long (T-9). Returns how many.
     pub fn expire_producers(&mut self, now: WallMs) -> usize {
+        self.guards.expire(now, self.config.producer_id_expiration_ms);
         self.producers.expire(now, self.config.producer_id_expiration_ms)
     }
 
@@ -422,6 +436,7 @@ pub(crate) struct LogParts {
     pub epochs: EpochHistory,
     pub epochs_file: EpochsFile,
     pub producers: Producers,
+    pub seals: Seals,
     pub snapshot_at: Option<Offset>,
     pub names: Names,
 }

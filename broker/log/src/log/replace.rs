@@ -67,6 +67,7 @@ impl Log {
         old.iter().for_each(|source| source.segment.retire());
         let paths = self.owe_renames(old, new);
         self.settle_renames()?;
+        self.seal_aborted()?;
         new.iter().for_each(|segment| segment.release());
         Ok(Replaced {
             host: self.host.clone(),

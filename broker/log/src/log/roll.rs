@@ -77,6 +77,7 @@ impl Log {
         let ending = self.active_segment().clone();
         ending.unload()?;
         self.snapshot_producers()?;
+        self.seal_aborted()?;
         if self.recovery_point < base && base == self.bounds.log_end {
             joints::note(&*self.host.disk, &self.dir, base)?;
         }

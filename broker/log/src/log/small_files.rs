@@ -14,6 +14,7 @@ use crate::checkpoint;
 use crate::errors::LogFault;
 use crate::files::{PARTITION_METADATA, file_name, write_whole};
 use crate::producers::{Producers, snapshot};
+use crate::segment::seals;
 
 /// The producers that a file remembers; `None` if it is missing or not as it was written.
 pub(crate) fn read_snapshot(disk: &dyn Disk, path: &Path) -> Result<Option<Producers>, LogFault> {
@@ -42,6 +43,21 @@ impl Log {
         self.note_unsynced(path);
         self.snapshot_at = Some(self.bounds.log_end);
         Ok(())
+    }
+
+    /// Writes down by what the next start knows the indexes of aborted transactions again. It can do without.
+    pub(crate) fn seal_aborted(&mut self) -> Result<(), LogFault> {
+        let sealed = seals::of(&self.segments).and_then(|now| {
+            if now != self.seals {
+                seals::write(&*self.host.disk, &self.dir, &now)?;
+                self.seals = now;
+            }
+            Ok(())
+        });
+        match sealed {
+            Err(fault) if fault.passes() => Ok(()),
+            sealed => sealed,
+        }
     }
 
     /// Writes everything again that the next start would read below the recovery point, if that is in doubt.

@@ -218,6 +218,7 @@ impl Log {
         if self.snapshot_at != Some(self.bounds.log_end) && !is_bare {
             self.snapshot_producers()?;
         }
+        self.seal_aborted()?;
         for segment in &self.segments {
             segment.unload()?;
         }

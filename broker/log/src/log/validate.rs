@@ -19,7 +19,7 @@ use crate::types::ProducerId;
 pub enum Origin {
     /// A producer.
     Client,
-    /// A coordinator of this broker, writing to its internal topic.
+    /// A coordinator, writing to its internal topic or ending a transaction.
     Coordinator,
 }
 
@@ -129,7 +129,10 @@ fn check_header(batch: &Batch, config: &LogConfig, origin: Origin) -> Result<(),
             given: header.base_offset,
         });
     }
-    check_size(header.size() as u64, config)?;
+    // A marker that a topic's limits refused would leave its transaction open for ever.
+    if !(origin == Origin::Coordinator && header.attributes.is_control()) {
+        check_size(header.size() as u64, config)?;
+    }
     batch.check().map_err(|_| AppendRefusal::Corrupt {
         what: "the checksum does not fit",
     })?;
@@ -232,7 +235,10 @@ fn check_record(
     if config.cleanup.compacts() && record.key_size.is_none() {
         return Err(RecordFlaw::NoKey);
     }
-    if config.timestamp_kind == TimestampKind::CreateTime && timestamp != -1 {
+    if config.timestamp_kind == TimestampKind::CreateTime
+        && timestamp != -1
+        && !header.attributes.is_control()
+    {
         // In 128 bits, so that the oldest possible time is told from a recent one.
         let oldest = i128::from(now.0) - i128::from(config.timestamp_before_max_ms);
         let newest = i128::from(now.0) + i128::from(config.timestamp_after_max_ms);

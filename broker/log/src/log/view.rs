@@ -187,6 +187,26 @@ impl ReadView {
         self.asking(|now| now.aborted_transactions(from, upto))
     }
 
+    /// The same for a read that was limited in size: what lies far behind its last byte is left out, or a reader that is
+    /// catching up would be sent the rest of the list with each answer.
+    ///
+    /// # Errors
+    /// Faults of the disk.
+    pub fn aborted_in(
+        &self,
+        slice: &FileSlice,
+        from: Offset,
+        upto: Offset,
+    ) -> Result<Vec<AbortedTransaction>, LogFault> {
+        self.asking(|now| {
+            let later = &now.segments[now.place_of(from)..];
+            match later.iter().all(|segment| segment.aborted.size_bytes() == 0) {
+                true => Ok(Vec::new()),
+                false => now.aborted_transactions(from, now.beyond(slice)?.min(upto)),
+            }
+        })
+    }
+
     /// Asks the present snapshot, and again if it was replaced while the files under it changed.
     fn asking<T>(&self, ask: impl Fn(&Snapshot) -> Result<T, ScanStop>) -> Result<T, LogFault> {
         let mut now = self.current.load_full();
@@ -361,19 +381,43 @@ impl Snapshot {
         Ok(None)
     }
 
+    /// An offset that no whole batch of a slice reaches, as near as the index tells (F-8).
+    fn beyond(&self, slice: &FileSlice) -> Result<Offset, ScanStop> {
+        let place = self.place_of(slice.base_offset);
+        let segment = &self.segments[place];
+        let end = slice.position + u64::from(slice.size_bytes);
+        let next = self
+            .segments
+            .get(place + 1)
+            .map_or(self.bounds.log_end, |next| next.base);
+        // Positions mean nothing in a file that has taken the place of the one that was read.
+        let is_same = |file: Arc<dyn File>| Arc::ptr_eq(&file, &slice.file);
+        if !segment.log.get().is_ok_and(is_same) {
+            return Ok(self.bounds.log_end);
+        }
+        let lookups = segment.lookups();
+        let behind = lookups
+            .offsets
+            .first_where(|entry| end <= u64::from(entry.position));
+        Ok(behind
+            .map_err(ScanStop::Fault)?
+            .map_or(next, |entry| Offset(segment.base.0 + i64::from(entry.relative))))
+    }
+
     fn aborted_transactions(&self, from: Offset, upto: Offset) -> Result<Vec<AbortedTransaction>, ScanStop> {
         let mut found = Vec::new();
         for segment in &self.segments[self.place_of(from)..] {
-            for entry in segment.aborted.entries().map_err(ScanStop::Fault)? {
-                if from <= entry.last && entry.first < upto {
+            let is_done = segment.aborted.each_from(from, |entry| {
+                if entry.first < upto {
                     found.push(AbortedTransaction {
                         producer: entry.producer,
                         first: entry.first,
                     });
                 }
-                if upto <= entry.last_stable {
-                    return Ok(found);
-                }
+                upto <= entry.last_stable
+            });
+            if is_done.map_err(ScanStop::Fault)? {
+                break;
             }
         }
         Ok(found)

@@ -5,7 +5,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use wire::batch::{Batch, BatchHeader};
+use wire::batch::{Batch, BatchHeader, Marker};
 
 use super::recall::recall;
 use super::{Producers, TransactionEnd};
@@ -48,6 +48,8 @@ pub(crate) fn replay_from(
                 }
             };
             let index = (index_from.0 <= found.header.base_offset).then_some(&**segment);
+            #[cfg(feature = "mutants")]
+            let index = index.filter(|_| !crate::mutants::aborted_not_indexed_again());
             replay(producers, &found.header, marker.as_ref(), index)?;
         }
     }
@@ -61,11 +63,11 @@ fn end_what_was_cleaned(
     producers: &mut Producers,
     at: Offset,
 ) -> Result<(), LogFault> {
-    for (id, producer) in &mut producers.by_id {
-        if let Some(first) = producer.open_from.filter(|first| segments[0].base <= *first)
-            && !has_batch_of(segments, *id, first..at).map_err(ScanStop::into_fault)?
+    for (first, id) in producers.open.clone() {
+        if segments[0].base <= first
+            && !has_batch_of(segments, id, first..at).map_err(ScanStop::into_fault)?
         {
-            producer.open_from = None;
+            producers.close(id);
         }
     }
     Ok(())
@@ -106,10 +108,14 @@ pub(crate) fn replay(
         }
         return Ok(());
     }
-    let Some((how, coordinator_epoch)) = marker.and_then(parse_marker) else {
+    let Some(marker) = marker.and_then(Marker::of) else {
         return Ok(());
     };
-    let ended = producers.replay_marker(header, how, coordinator_epoch);
+    let how = match marker.commits {
+        true => TransactionEnd::Committed,
+        false => TransactionEnd::Aborted,
+    };
+    let ended = producers.replay_marker(header, how, CoordinatorEpoch(marker.coordinator_epoch));
     if let (Some(ended), Some(segment)) = (ended, index)
         && ended.how == TransactionEnd::Aborted
     {
@@ -122,20 +128,3 @@ pub(crate) fn replay(
     }
     Ok(())
 }
-
-/// The end of a transaction that a control batch says; `None` for control records of another kind.
-fn parse_marker(batch: &Batch) -> Option<(TransactionEnd, CoordinatorEpoch)> {
-    let body = batch.body(MARKER_BYTES_MAX).ok()?;
-    let record = batch.records(&body).next()?.ok()?;
-    let key = record.key?;
-    let how = match i16::from_be_bytes(*key.get(2..)?.first_chunk()?) {
-        0 => TransactionEnd::Aborted,
-        1 => TransactionEnd::Committed,
-        _ => return None,
-    };
-    let epoch = i32::from_be_bytes(*record.value?.get(2..)?.first_chunk()?);
-    Some((how, CoordinatorEpoch(epoch)))
-}
-
-/// A control record has a key of 4 bytes and a value of 6; later versions may say more.
-const MARKER_BYTES_MAX: usize = 64 * 1024;

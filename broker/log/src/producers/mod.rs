@@ -1,13 +1,14 @@
 //! What each producer wrote last: duplicates, sequences and open transactions (T-1 to T-9).
 //!
 //! One partition's own knowledge, derived from its batches alone: replaying the same batches gives the same state on
-//! every replica. Must not: know about coordinators or verification.
+//! every replica. Must not: ask a coordinator.
 
 mod from_log;
+mod guards;
 mod recall;
 pub(crate) mod snapshot;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use host::WallMs;
 use wire::batch::BatchHeader;
@@ -16,6 +17,8 @@ use crate::errors::AppendRefusal;
 use crate::types::{CoordinatorEpoch, Offset, ProducerEpoch, ProducerId};
 
 pub(crate) use self::from_log::{replay, replay_from};
+pub(crate) use self::guards::Guards;
+pub use self::guards::{Entrant, Epochs, Guard, Guarded, InTransaction};
 
 /// Batches remembered per producer: a client has at most five requests in flight (T-1).
 const BATCHES_REMEMBERED: usize = 5;
@@ -88,6 +91,8 @@ impl LastWord {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Producers {
     by_id: BTreeMap<ProducerId, Producer>,
+    /// Where each open transaction begins: asked whenever the watermark moves, of however many producers.
+    open: BTreeSet<(Offset, ProducerId)>,
     /// Ended, but readers below the marker must still wait for it: first offset → marker (F-7).
     ended: BTreeMap<Offset, Offset>,
 }
@@ -95,6 +100,14 @@ pub(crate) struct Producers {
 impl Producers {
     pub(crate) fn iter(&self) -> impl Iterator<Item = (ProducerId, &Producer)> {
         self.by_id.iter().map(|(id, producer)| (*id, producer))
+    }
+
+    pub(crate) fn with_open_transaction(&self) -> impl Iterator<Item = (ProducerId, &Producer)> {
+        self.open.iter().map(|(_, id)| (*id, &self.by_id[id]))
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.by_id.len()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -114,6 +127,8 @@ impl Producers {
 
     /// What is said later of a producer counts; of what was said before, the batches of the same epoch stay remembered.
     pub(crate) fn remember(&mut self, id: ProducerId, mut producer: Producer) {
+        self.close(id);
+        self.open.extend(producer.open_from.map(|first| (first, id)));
         if let Some(before) = self.by_id.remove(&id)
             && before.epoch == producer.epoch
         {
@@ -124,6 +139,13 @@ impl Producers {
             }
         }
         self.by_id.insert(id, producer);
+    }
+
+    /// The producer has no transaction open any more; where the one began that it had.
+    fn close(&mut self, id: ProducerId) -> Option<Offset> {
+        let first = self.by_id.get_mut(&id)?.open_from.take()?;
+        self.open.remove(&(first, id));
+        Some(first)
     }
 
     /// Whether one batch is all that is known of somebody who wrote more.
@@ -181,14 +203,8 @@ impl Producers {
         let Some(producer) = self.by_id.get(&id) else {
             return Ok(());
         };
+        self.check_epoch(id, given)?;
         let held = producer.epoch;
-        if given < held {
-            return Err(AppendRefusal::StaleProducerEpoch {
-                producer: id,
-                held,
-                given,
-            });
-        }
         let last = producer.batches.back().map(|batch| batch.last_sequence);
         let expected = match last {
             Some(last) if given == held => advance(last, 1),
@@ -207,6 +223,18 @@ impl Producers {
             return Err(AppendRefusal::TransactionOpen { producer: id });
         }
         Ok(())
+    }
+
+    /// Whether no newer incarnation of the producer has written (T-3).
+    fn check_epoch(&self, id: ProducerId, given: ProducerEpoch) -> Result<(), AppendRefusal> {
+        match self.by_id.get(&id) {
+            Some(producer) if given < producer.epoch => Err(AppendRefusal::StaleProducerEpoch {
+                producer: id,
+                held: producer.epoch,
+                given,
+            }),
+            _ => Ok(()),
+        }
     }
 
     /// Takes note of a data batch that is in the log.
@@ -229,6 +257,7 @@ impl Producers {
         producer.last_timestamp = header.max_timestamp;
         if header.attributes.is_transactional() && producer.open_from.is_none() {
             producer.open_from = Some(Offset(header.base_offset));
+            self.open.insert((Offset(header.base_offset), id));
         }
     }
 
@@ -244,7 +273,7 @@ impl Producers {
         producer.enter(epoch);
         producer.coordinator_epoch = Some(coordinator_epoch);
         producer.last_timestamp = header.max_timestamp;
-        let first = producer.open_from.take()?;
+        let first = self.close(id)?;
         let last = Offset(header.base_offset);
         self.ended.insert(first, last);
         Some(EndedTransaction {
@@ -257,25 +286,17 @@ impl Producers {
 
     /// First offset that a read-committed reader may not pass while the watermark is `high_watermark` (F-7).
     pub(crate) fn first_unstable(&self, high_watermark: Offset) -> Option<Offset> {
-        let open = self
-            .by_id
-            .values()
-            .filter_map(|producer| producer.open_from)
-            .min();
         let ended = self
             .ended
             .iter()
             .find(|(_, marker)| high_watermark <= **marker)
             .map(|(first, _)| *first);
-        open.into_iter().chain(ended).min()
+        self.first_open().into_iter().chain(ended).min()
     }
 
     /// First record of the earliest transaction that is open.
     pub(crate) fn first_open(&self) -> Option<Offset> {
-        self.by_id
-            .values()
-            .filter_map(|producer| producer.open_from)
-            .min()
+        self.open.first().map(|(first, _)| *first)
     }
 
     /// Forgets ended transactions whose marker is under the watermark.

@@ -8,6 +8,7 @@ use crate::errors::LogFault;
 use crate::files::{CLEANED, DELETED, LogHost, file_name, parse_file_name, remove_if_there};
 use crate::joints::JOINT;
 use crate::segment::FileSizes;
+use crate::segment::seals::SEALS;
 use crate::types::Offset;
 
 /// What a partition's directory holds, once it is tidy.
@@ -18,6 +19,8 @@ pub(super) struct Listing {
     pub joints: BTreeSet<Offset>,
     /// Files that are not what their names say, as they are called now.
     pub set_aside: Vec<PathBuf>,
+    /// There is a `txnindex-checkpoint`.
+    pub has_seals: bool,
 }
 
 /// Whether a segment's offset index exists (L-10).
@@ -34,6 +37,7 @@ pub(super) fn list_and_tidy(host: &LogHost, dir: &Path) -> Result<Listing, LogFa
         snapshots: Vec::new(),
         joints: BTreeSet::new(),
         set_aside: Vec::new(),
+        has_seals: false,
     };
     let mut by_suffix: BTreeMap<(Offset, &str), u64> = BTreeMap::new();
     let list = || host.disk.list(dir).map_err(LogFault::io("list", dir));
@@ -44,6 +48,7 @@ pub(super) fn list_and_tidy(host: &LogHost, dir: &Path) -> Result<Listing, LogFa
     }
     for entry in &entries {
         let name = entry.name.as_str();
+        listing.has_seals |= name == SEALS;
         if let Some(base) = parse_file_name(name, JOINT) {
             listing.joints.insert(base);
         } else if [DELETED, CLEANED, ".tmp"]

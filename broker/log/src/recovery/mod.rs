@@ -26,6 +26,7 @@ use crate::errors::LogFault;
 use crate::files::{EPOCH_CHECKPOINT, LogHost, PARTITION_METADATA, read_text};
 use crate::log::{Active, AgeFrom, Bounds, Log, LogParts, Names};
 use crate::segment::Segment;
+use crate::segment::seals::{self, Seals};
 use crate::types::Offset;
 
 pub use self::report::{OpenReport, Opening, TailCut};
@@ -48,10 +49,16 @@ impl Log {
         let listing = list_and_tidy(host, dir)?;
         let epochs = read_text(host, &dir.join(EPOCH_CHECKPOINT))?.and_then(|t| checkpoint::parse_epochs(&t));
         let topic = read_text(host, &dir.join(PARTITION_METADATA))?.and_then(|t| checkpoint::parse_topic(&t));
+        let seals = match listing.has_seals {
+            true => seals::read(host, dir)?,
+            false => Seals::new(),
+        };
         let mut recovery = Recovery {
             host,
             dir,
             config: &config,
+            seals: &seals,
+            unsealed: Vec::new(),
             rebuild_epochs: epochs.is_none(),
             epochs: EpochHistory::from_entries(epochs.unwrap_or_default()),
             segments: Vec::new(),
@@ -97,10 +104,12 @@ impl Log {
             epochs,
             epochs_file,
             producers,
+            seals,
             snapshot_at,
             names,
         });
         log.was_cleaned(opening.cleaned_upto, now);
+        log.seal_aborted()?;
         log.save_recovered(opening.recover_from, report.tail_cut.is_some())?;
         log.publish(high_watermark, log.last_stable_below(high_watermark));
         Ok((log, report))

@@ -25,6 +25,8 @@ pub struct OpenReport {
     pub scanned_bytes: u64,
     /// Segments whose indexes were built anew.
     pub rebuilt_segments: u32,
+    /// Segments of which only the index of aborted transactions was.
+    pub rebuilt_aborted: u32,
     /// What was cut off, if the tail was bad.
     pub tail_cut: Option<TailCut>,
     /// Files with the name of a segment that no segment of this log can be, as they are called now.

@@ -10,6 +10,7 @@ use crate::epochs::{EpochChange, EpochHistory};
 use crate::errors::LogFault;
 use crate::files::{LogHost, file_name, remove_if_there, with_ending};
 use crate::joints::JOINT;
+use crate::segment::seals::Seals;
 use crate::segment::{FileSizes, ReadAhead, ScanStop, Segment, find_end};
 use crate::types::{LeaderEpoch, Offset};
 
@@ -20,6 +21,9 @@ pub(super) struct Recovery<'a> {
     pub config: &'a LogConfig,
     pub rebuild_epochs: bool,
     pub epochs: EpochHistory,
+    pub seals: &'a Seals,
+    /// Trusted segments whose index of aborted transactions is made anew.
+    pub unsealed: Vec<Arc<Segment>>,
     pub segments: Vec<Arc<Segment>>,
     pub log_end: Offset,
     pub report: OpenReport,
@@ -71,7 +75,12 @@ impl Recovery<'_> {
             }
         }
         self.settle_joints(listing, opening)?;
-        Ok(checked_from.unwrap_or(self.log_end))
+        let unsealed = self.unsealed.first().map(|segment| segment.base);
+        Ok(checked_from
+            .into_iter()
+            .chain(unsealed)
+            .min()
+            .unwrap_or(self.log_end))
     }
 
     /// The notes of what is durable go, and those of segments that are gone. The others wait for the next sync, as before.
@@ -141,8 +150,24 @@ impl Recovery<'_> {
         } else {
             self.log_end = base;
         }
-        self.segments.push(Arc::new(segment));
+        self.take_trusted(segment, sizes)?;
         Ok(true)
+    }
+
+    /// Its index of aborted transactions is taken too if it is known again. Else the replay that follows fills it.
+    fn take_trusted(&mut self, segment: Segment, sizes: FileSizes) -> Result<(), LogFault> {
+        let sealed = self.seals.get(&segment.base).copied().unwrap_or_default();
+        if sealed.size_bytes == sizes.aborted && sealed == segment.aborted.seal()? {
+            segment.aborted.release();
+            self.segments.push(Arc::new(segment));
+            return Ok(());
+        }
+        let sizes = FileSizes { aborted: 0, ..sizes };
+        let segment = Arc::new(Segment::on_disk(&self.host.disk, self.dir, segment.base, sizes));
+        self.report.rebuilt_aborted += 1;
+        self.unsealed.push(Arc::clone(&segment));
+        self.segments.push(segment);
+        Ok(())
     }
 
     fn scan_epochs(&mut self, segment: &Segment) -> Result<Option<()>, LogFault> {

@@ -86,6 +86,9 @@ impl Recovery<'_> {
         }
         producers.expire(now, self.config.producer_id_expiration_ms);
         replay_from(&self.segments, &mut producers, from, checked_from)?;
+        for segment in &self.unsealed {
+            segment.aborted.save()?;
+        }
         Ok((producers, snapshot_at))
     }
 }

@@ -5,8 +5,9 @@
 //! ```
 //! Entries stand in the order of their markers. Must not: exist for segments without aborted transactions.
 
-use std::sync::Arc;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use host::File;
 
@@ -15,6 +16,8 @@ use crate::files::LazyFile;
 use crate::types::{Offset, ProducerId};
 
 const ENTRY_BYTES: usize = 34;
+/// Entries that a lookup reads at a time.
+const READ_AT_ONCE: u64 = 128;
 
 /// One aborted transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,11 +30,20 @@ pub(crate) struct AbortedEntry {
     pub last_stable: Offset,
 }
 
+/// By what an index is known again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Seal {
+    pub size_bytes: u64,
+    pub crc: u32,
+}
+
 /// The index of one segment.
 #[derive(Debug)]
 pub(crate) struct AbortedIndex {
     file: LazyFile,
     size_bytes: AtomicU64,
+    /// Of as much as was asked for so far.
+    sealed: Mutex<Seal>,
 }
 
 impl AbortedIndex {
@@ -39,10 +51,15 @@ impl AbortedIndex {
         AbortedIndex {
             file,
             size_bytes: AtomicU64::new(size_bytes / ENTRY_BYTES as u64 * ENTRY_BYTES as u64),
+            sealed: Mutex::default(),
         }
     }
 
+    /// One that it has already is left out: a replay that fills one index passes the segments behind it too.
     pub(crate) fn append(&self, entry: AbortedEntry) -> Result<(), LogFault> {
+        if self.newest()?.is_some_and(|newest| entry.last <= newest.last) {
+            return Ok(());
+        }
         let at = self.size_bytes.load(Ordering::Acquire);
         let file = self.file.get_or_create()?;
         let fault = |e| LogFault::io("write to", self.file.path())(e);
@@ -55,18 +72,80 @@ impl AbortedIndex {
     }
 
     pub(crate) fn entries(&self) -> Result<Vec<AbortedEntry>, LogFault> {
-        let size = self.size_bytes.load(Ordering::Acquire);
-        if size == 0 {
-            return Ok(Vec::new());
+        self.entries_at(0..self.count())
+    }
+
+    /// Shows the entries whose marker is at or behind `from`, until `show` has had enough; true if it has.
+    pub(crate) fn each_from(
+        &self,
+        from: Offset,
+        mut show: impl FnMut(AbortedEntry) -> bool,
+    ) -> Result<bool, LogFault> {
+        // Most readers are at the end.
+        if self.newest()?.is_none_or(|newest| newest.last < from) {
+            return Ok(false);
         }
-        let mut bytes = vec![0; usize::try_from(size).unwrap_or(0)];
-        let file = self.file.get()?;
-        file.read_exact_at(&mut bytes, 0)
-            .map_err(LogFault::io("read", self.file.path()))?;
+        let count = self.count();
+        let (mut low, mut high) = (0, count);
+        while READ_AT_ONCE < high - low {
+            let middle = low.midpoint(high);
+            match self
+                .entries_at(middle..middle + 1)?
+                .iter()
+                .all(|entry| entry.last < from)
+            {
+                true => low = middle,
+                false => high = middle,
+            }
+        }
+        while low < count {
+            let entries = self.entries_at(low..count.min(low + READ_AT_ONCE))?;
+            if entries
+                .into_iter()
+                .filter(|entry| from <= entry.last)
+                .any(&mut show)
+            {
+                return Ok(true);
+            }
+            low += READ_AT_ONCE;
+        }
+        Ok(false)
+    }
+
+    /// Of what it holds now. Only what has come since the last time is read.
+    pub(crate) fn seal(&self) -> Result<Seal, LogFault> {
+        let mut sealed = self.sealed.lock().expect("nobody panics while reading an index");
+        let size_bytes = self.size_bytes();
+        let more = self.bytes_at(sealed.size_bytes..size_bytes)?;
+        let crc = crc32c::crc32c_append(sealed.crc, &more);
+        *sealed = Seal { size_bytes, crc };
+        Ok(*sealed)
+    }
+
+    fn count(&self) -> u64 {
+        self.size_bytes() / ENTRY_BYTES as u64
+    }
+
+    fn newest(&self) -> Result<Option<AbortedEntry>, LogFault> {
+        let count = self.count();
+        Ok(self.entries_at(count.saturating_sub(1)..count)?.pop())
+    }
+
+    fn entries_at(&self, places: Range<u64>) -> Result<Vec<AbortedEntry>, LogFault> {
+        let bytes = self.bytes_at(places.start * ENTRY_BYTES as u64..places.end * ENTRY_BYTES as u64)?;
         Ok(bytes
             .chunks_exact(ENTRY_BYTES)
             .filter_map(AbortedEntry::parse)
             .collect())
+    }
+
+    fn bytes_at(&self, range: Range<u64>) -> Result<Vec<u8>, LogFault> {
+        let mut bytes = vec![0; usize::try_from(range.end - range.start).unwrap_or(0)];
+        if !bytes.is_empty() {
+            let read = self.file.get()?.read_exact_at(&mut bytes, range.start);
+            read.map_err(LogFault::io("read", self.file.path()))?;
+        }
+        Ok(bytes)
     }
 
     /// An index of the same file without the transactions whose marker is at or behind `end`; the file follows with
@@ -94,6 +173,13 @@ impl AbortedIndex {
         }
     }
 
+    /// Makes durable an index that was made anew below the recovery point, where no sync of the log looks.
+    pub(crate) fn save(&self) -> Result<(), LogFault> {
+        self.cut_file()?;
+        let synced = self.handle()?.map_or(Ok(()), |file| file.sync_data());
+        synced.map_err(LogFault::io("sync", self.file.path()))
+    }
+
     /// Writes anew what the file holds.
     pub(crate) fn write_again(&self) -> Result<(), LogFault> {
         let entries = self.entries()?;
@@ -118,7 +204,7 @@ impl AbortedIndex {
         &self.file
     }
 
-    pub(super) fn size_bytes(&self) -> u64 {
+    pub(crate) fn size_bytes(&self) -> u64 {
         self.size_bytes.load(Ordering::Acquire)
     }
 

@@ -196,6 +196,12 @@ impl<E: Entry> Index<E> {
         }
     }
 
+    /// The first entry that satisfies `holds`, as all behind it do.
+    pub(crate) fn first_where(&self, holds: impl Fn(&E) -> bool) -> Result<Option<E>, LogFault> {
+        let place = self.partition_point(|entry| !holds(entry))?;
+        (place < self.count()).then(|| self.get(place)).transpose()
+    }
+
     pub(crate) fn push(&mut self, entry: E) -> Result<(), LogFault> {
         self.load()?.push(entry);
         Ok(())

@@ -8,6 +8,7 @@ mod aborted;
 mod age;
 mod index;
 mod scan;
+pub(crate) mod seals;
 mod succession;
 mod tail;
 

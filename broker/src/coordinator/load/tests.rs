@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use broker_core::group::{
-    self, Effect, Fetch, GroupValue, OffsetValue, Record, Reply, ReplyId, Request, Stability, Stamp,
-};
+use broker_core::group::{self, Effect, Fetch, GroupValue, OffsetValue, Record, Reply, Request, Stability};
+use broker_core::shard::{ReplyId, Stamp};
+use broker_core::transaction;
 use host::{Disk as _, SeededEntropy, SimDisk, WallMs};
 use partition_log::{Log, LogConfig, LogHost, Opening};
 use wire::batch::{BatchBuilder, BatchHeader, HEADER_SIZE, seal};
@@ -14,6 +14,17 @@ use wire::codec::Codec;
 use super::*;
 
 const SETTINGS: Settings = Settings {
+    groups: GROUPS,
+    transactions: transaction::Settings {
+        timeout_ms_max: 1,
+        abort_interval: Duration::MAX,
+        id_expiration_ms: 1,
+        expiry_interval: Duration::MAX,
+        hold_max: Duration::ZERO,
+    },
+};
+
+const GROUPS: group::Settings = group::Settings {
     initial_rebalance_delay: Duration::ZERO,
     session_timeout_ms_min: 1,
     session_timeout_ms_max: 2,
@@ -49,7 +60,7 @@ fn group(name: &str, value: Option<GroupValue>) -> Record {
 fn cleaned(base: i64, codec: Codec, left: &[(i32, Record)]) -> Vec<u8> {
     let mut builder = BatchBuilder::new(codec).base_offset(base).leader_epoch(0);
     for (delta, record) in left {
-        let (key, value) = codec::encode(record).unwrap();
+        let (key, value) = codec::encode(&coordinator::Record::Group(record.clone())).unwrap();
         builder.append_at(*delta, 0, Some(&key), value.as_deref(), &[]);
     }
     let mut bytes = builder.build().to_vec();
@@ -94,6 +105,9 @@ fn log_of(segments: &[(i64, Vec<u8>)]) -> Log {
 
 /// Partitions and offsets of the group `g`.
 fn committed(shard: &mut Shard) -> Vec<(i32, i64)> {
+    let Shard::Groups(shard) = shard else {
+        panic!("no groups")
+    };
     let all = Request::Fetch(Fetch {
         group: "g".into(),
         topics: None,
@@ -145,12 +159,13 @@ fn a_compacted_log_is_read_to_its_end_in_pieces_of_any_size() {
 
     for read_bytes in [1, 100, 200, u32::MAX] {
         let plan = Plan {
+            kind: Kind::Groups,
             settings: SETTINGS,
             read_bytes,
         };
         let (mut shard, end) = read(&log.view(), plan).unwrap();
 
-        assert_eq!((end, shard.group_count()), (Offset(200), 1));
+        assert_eq!((end, shard.count()), (Offset(200), 1));
         assert_eq!(committed(&mut shard), [(0, 5), (2, 7)]);
     }
 }
@@ -164,21 +179,32 @@ fn a_batch_that_the_disk_has_damaged_is_not_read() {
         partition: 0,
         value: Some(OffsetValue::default()),
     };
-    let (key, value) = codec::encode(&record).unwrap();
+    let (key, value) = codec::encode(&coordinator::Record::Group(record)).unwrap();
     let mut builder = BatchBuilder::new(Codec::None);
     builder.append(0, Some(&key), value.as_deref(), &[]);
     let bytes = builder.build();
 
-    let mut groups = Shard::new(SETTINGS);
-    replay(&mut groups, &Batch::parse(&bytes).unwrap(), Offset(0)).unwrap();
-    assert_eq!(groups.group_count(), 1);
+    let mut groups = Shard::new(Kind::Groups, SETTINGS);
+    replay(
+        &mut groups,
+        Kind::Groups,
+        &Batch::parse(&bytes).unwrap(),
+        Offset(0),
+    )
+    .unwrap();
+    assert_eq!(groups.count(), 1);
 
     let mut damaged = bytes.to_vec();
     let last = damaged.len() - 1;
     damaged[last - 10] ^= 4;
     let batch = Batch::parse(&Bytes::from(damaged)).unwrap();
     assert!(matches!(
-        replay(&mut Shard::new(SETTINGS), &batch, Offset(0)),
+        replay(
+            &mut Shard::new(Kind::Groups, SETTINGS),
+            Kind::Groups,
+            &batch,
+            Offset(0)
+        ),
         Err(Unreadable::Record { at: 0, .. })
     ));
 }

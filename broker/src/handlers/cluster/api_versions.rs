@@ -2,10 +2,13 @@
 //!
 //! Must not: advertise what no handler answers.
 
+use std::ops::RangeInclusive;
+
+use metadata::config::NodeConfig;
 use wire::messages::api_versions::{
     ApiVersionRange, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
 };
-use wire::{ApiKey, ErrorCode};
+use wire::{ApiKey, ApiVersion, ErrorCode};
 
 use crate::handlers::call::{Call, Refusable};
 
@@ -39,7 +42,7 @@ pub fn answer(
         }
     }
     ApiVersionsResponse {
-        api_keys: ranges(served),
+        api_keys: ranges(served, |api| versions(api, &call.node.config)),
         supported_features: supported(call),
         finalized_features_epoch: call.image.next_offset.0 - 1,
         finalized_features: finalized(call),
@@ -64,16 +67,28 @@ pub fn ask_again() -> ApiVersionsResponse {
 /// The answer where nothing else is served.
 pub fn alone() -> ApiVersionsResponse {
     ApiVersionsResponse {
-        api_keys: ranges([ApiKey::ApiVersions].into_iter()),
+        api_keys: ranges([ApiKey::ApiVersions].into_iter(), ApiKey::stable_versions),
         ..Default::default()
     }
 }
 
+/// The versions of an API that this broker serves.
+pub fn versions(api: ApiKey, config: &NodeConfig) -> RangeInclusive<ApiVersion> {
+    let (stable, all) = (api.stable_versions(), api.versions());
+    match stable != all && config.truth("unstable.api.versions.enable") {
+        true => all,
+        false => stable,
+    }
+}
+
 /// What is said of each API that is served.
-pub fn ranges(served: impl Iterator<Item = ApiKey>) -> Vec<ApiVersionRange> {
+pub fn ranges(
+    served: impl Iterator<Item = ApiKey>,
+    versions: impl Fn(ApiKey) -> RangeInclusive<ApiVersion>,
+) -> Vec<ApiVersionRange> {
     served
         .map(|api| {
-            let versions = api.versions();
+            let versions = versions(api);
             // Released librdkafka takes Produce v0 as the sign that compression works; 0 to 2 are refused all the same
             //
             let min_version = if api == ApiKey::Produce {

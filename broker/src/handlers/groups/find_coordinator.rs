@@ -1,14 +1,14 @@
-//! FindCoordinator: the leader of the partition that a group belongs to. Transactions and share groups have
-//! no coordinator yet, and the answer says so.
+//! FindCoordinator: the leader of the partition that a group or a transactional id belongs to. Share groups
+//! have no coordinator yet, and the answer says so.
 //!
 //! Must not: name a node that would not answer.
 
+use broker_core::coordinator::{self, Kind};
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 
 use super::group;
-use crate::coordinator;
 use crate::handlers::call::{Call, Refusable};
 use crate::handlers::partitions::{self, Leadership};
 use crate::handlers::topics::auto_create;
@@ -56,29 +56,30 @@ fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
         TRANSACTION if !call.may(Operation::Describe, ResourceType::TransactionalId, key) => {
             refused(call, key, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
         }
-        GROUP => of_group(call, key),
+        GROUP => of(call, Kind::Groups, key),
+        TRANSACTION => of(call, Kind::Transactions, key),
         SHARE if call.version.0 < 6 => invalid(key, ""),
         SHARE if !call.may_on_cluster(Operation::ClusterAction) => {
             failed(key, ErrorCode::CLUSTER_AUTHORIZATION_FAILED, NOT_ALLOWED)
         }
         SHARE if !is_share_key(key) => invalid(key, "a share coordinator's key is group:topicId:partition"),
-        TRANSACTION | SHARE => unavailable(call, key, "no such coordinator runs in this cluster yet"),
+        SHARE => unavailable(call, key, "no such coordinator runs in this cluster yet"),
         other => invalid(key, &format!("no coordinator has type {other}")),
     }
 }
 
-/// The leader of the group's partition; the topic is made when it is first needed (G-1).
-fn of_group(call: &Call, key: &str) -> Coordinator {
-    let Some((_, partition)) = coordinator::place_of(&call.image, key) else {
-        auto_create::ask_for_offsets(call);
-        return unavailable(call, key, "the topic of the group coordinators is being created");
+/// The leader of the key's partition; the topic is made when it is first needed (G-1).
+fn of(call: &Call, kind: Kind, key: &str) -> Coordinator {
+    let Some((_, partition)) = coordinator::place_of(&call.image, kind, key) else {
+        auto_create::ask_for_internal(call, kind);
+        return unavailable(call, key, "the topic of these coordinators is being created");
     };
     let Leadership::At(leader) = partitions::leadership(&call.image, &call.listener, partition) else {
-        return unavailable(call, key, "nobody coordinates this group at the moment");
+        return unavailable(call, key, "nobody coordinates this at the moment");
     };
     let broker = call.image.brokers.get(&leader);
     let Some(endpoint) = broker.and_then(|broker| broker.endpoint(&call.listener)) else {
-        return unavailable(call, key, "the group's coordinator is not reachable from here");
+        return unavailable(call, key, "its coordinator is not reachable from here");
     };
     Coordinator {
         key: key.to_owned(),

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use broker_core::coordinator::{self, Kind};
 use broker_core::group::{Client, Refusal, Reply, Request};
 use bytes::Bytes;
 use metadata::access::{Operation, ResourceType};
@@ -24,9 +25,17 @@ pub fn may(call: &Call, operation: Operation, group: &str) -> bool {
 /// # Errors
 /// The code for a coordinator that is elsewhere, or does not serve yet.
 pub async fn ask(call: &Call, group: &str, request: Request) -> Result<Reply, ErrorCode> {
-    let node = &call.node;
-    let asked = node.coordinators.ask(&call.image, node.id, group, request).await;
-    asked.map_err(errors::of_unanswered)
+    let place = coordinator::coordinated_by(&call.image, call.node.id, Kind::Groups, group);
+    match call
+        .node
+        .coordinators
+        .ask(place, coordinator::Request::Group(request))
+        .await
+    {
+        Ok(coordinator::Reply::Group(reply)) => Ok(reply),
+        Ok(coordinator::Reply::Transaction(_)) => Err(mismatch()),
+        Err(why) => Err(errors::of_unanswered(why)),
+    }
 }
 
 /// The code of a result.

@@ -2,6 +2,8 @@
 //!
 //! Must not: ask other brokers.
 
+use broker_core::coordinator::{Kind, Reply, Unanswered};
+use broker_core::group::{self, Listed};
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
@@ -14,7 +16,11 @@ const CLASSIC: &str = "classic";
 
 /// Answers the request.
 pub async fn answer(call: Call, request: ListGroupsRequest) -> ListGroupsResponse {
-    let listing = call.node.coordinators.list().await;
+    let listing = call
+        .node
+        .coordinators
+        .list(&call.image, call.node.id, Kind::Groups)
+        .await;
     let is_wanted = |filter: &[String], word: &str| {
         filter.is_empty()
             || filter
@@ -26,13 +32,14 @@ pub async fn answer(call: Call, request: ListGroupsRequest) -> ListGroupsRespons
     let is_all_open = call.might_on_cluster(Operation::Describe);
     let is_open = |group: &str| is_all_open || call.might(Operation::Describe, ResourceType::Group, group);
     let groups = listing
-        .groups
+        .replies
         .into_iter()
+        .flat_map(listed)
         .filter(|group| is_open(group.group.as_str()))
         .filter(|group| is_kind_wanted && is_wanted(&request.states_filter, group.state.name()));
     ListGroupsResponse {
-        error_code: if listing.is_loading {
-            errors::of_unanswered(crate::coordinator::Unanswered::Loading)
+        error_code: if listing.unanswered == Some(Unanswered::Loading) {
+            errors::of_unanswered(Unanswered::Loading)
         } else {
             ErrorCode::NONE
         },
@@ -45,6 +52,13 @@ pub async fn answer(call: Call, request: ListGroupsRequest) -> ListGroupsRespons
             })
             .collect(),
         ..Default::default()
+    }
+}
+
+fn listed(reply: Reply) -> Vec<Listed> {
+    match reply {
+        Reply::Group(group::Reply::List(groups)) => groups,
+        _ => Vec::new(),
     }
 }
 

@@ -25,18 +25,40 @@ const KNOWS_MISSING_GROUPS: i16 = 9;
 
 /// Answers the request.
 pub async fn answer(call: Call, request: OffsetCommitRequest) -> OffsetCommitResponse {
-    if !group::may(&call, Operation::Read, &request.group_id) {
-        return refused(&request, ErrorCode::GROUP_AUTHORIZATION_FAILED);
+    let stranger = match KNOWS_MISSING_GROUPS <= call.version.0 {
+        true => Refusal::GroupNotFound,
+        false => Refusal::IllegalGeneration,
+    };
+    let commit = |offsets: Vec<CommittedOffset>| {
+        ask(
+            &call,
+            &request.group_id,
+            offsets.len(),
+            Request::Commit(of(&request, stranger, offsets)),
+        )
+    };
+    answer_with(&call, &request, WITH_IDS <= call.version.0, commit).await
+}
+
+/// Answers a request whose offsets, as far as they are not refused here, `commit` has a code each for.
+pub(super) async fn answer_with<F: Future<Output = Vec<ErrorCode>>>(
+    call: &Call,
+    request: &OffsetCommitRequest,
+    has_ids: bool,
+    commit: impl FnOnce(Vec<CommittedOffset>) -> F,
+) -> OffsetCommitResponse {
+    if !group::may(call, Operation::Read, &request.group_id) {
+        return refused(request, ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     let mut answered = Answered::default();
     let mut offsets = Vec::new();
     // Where each offset's result goes: which topic of the request, which partition.
     let mut places: Vec<(usize, i32)> = Vec::new();
     for (place, topic) in request.topics.iter().enumerate() {
-        let is_open = may_read(&call, topic);
+        let is_open = may_read(call, topic, has_ids);
         for partition in &topic.partitions {
             let checked = match is_open {
-                true => known(&call, topic, partition),
+                true => known(call, topic, partition, has_ids),
                 false => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
             };
             match checked {
@@ -49,7 +71,7 @@ pub async fn answer(call: Call, request: OffsetCommitRequest) -> OffsetCommitRes
         }
     }
     if !offsets.is_empty() {
-        let codes = commit(&call, &request, offsets).await;
+        let codes = commit(offsets).await;
         for ((place, index), code) in places.into_iter().zip(codes) {
             answered.push(&request.topics[place], index, code);
         }
@@ -89,8 +111,7 @@ impl<'a> Answered<'a> {
 }
 
 /// Whether the client may read the topic. Of one that has an id and is not known there is nothing to ask.
-fn may_read(call: &Call, topic: &OffsetCommitRequestTopic) -> bool {
-    let has_ids = WITH_IDS <= call.version.0;
+fn may_read(call: &Call, topic: &OffsetCommitRequestTopic, has_ids: bool) -> bool {
     let name = match group::topic(call, &topic.name, topic.topic_id, has_ids) {
         Some(known) => &known.name,
         None if has_ids => return true,
@@ -103,8 +124,8 @@ fn known(
     call: &Call,
     topic: &OffsetCommitRequestTopic,
     partition: &OffsetCommitRequestPartition,
+    has_ids: bool,
 ) -> Result<CommittedOffset, ErrorCode> {
-    let has_ids = WITH_IDS <= call.version.0;
     let unknown = if has_ids {
         ErrorCode::UNKNOWN_TOPIC_ID
     } else {
@@ -122,26 +143,25 @@ fn known(
     })
 }
 
-/// One code for each offset.
-async fn commit(call: &Call, request: &OffsetCommitRequest, offsets: Vec<CommittedOffset>) -> Vec<ErrorCode> {
-    let count = offsets.len();
-    let commit = Commit {
+/// The request as the coordinator takes it.
+pub(super) fn of(request: &OffsetCommitRequest, stranger: Refusal, offsets: Vec<CommittedOffset>) -> Commit {
+    Commit {
         group: request.group_id.as_str().into(),
         member: request.member_id.as_str().into(),
         instance: request.group_instance_id.as_deref().map(Into::into),
         generation: Generation(request.generation_id_or_member_epoch),
-        stranger: if KNOWS_MISSING_GROUPS <= call.version.0 {
-            Refusal::GroupNotFound
-        } else {
-            Refusal::IllegalGeneration
-        },
+        stranger,
         retention: u64::try_from(request.retention_time_ms)
             .ok()
             .map(Duration::from_millis),
         offsets,
-    };
+    }
+}
+
+/// One code for each of so many offsets.
+pub(super) async fn ask(call: &Call, group: &str, count: usize, request: Request) -> Vec<ErrorCode> {
     let all = |code: ErrorCode| vec![code; count];
-    match group::ask(call, &request.group_id, Request::Commit(commit)).await {
+    match group::ask(call, group, request).await {
         Ok(Reply::Commit(Ok(results))) => results.into_iter().map(group::code).collect(),
         Ok(Reply::Commit(Err(why))) => all(errors::of_group(why)),
         Ok(_) => all(group::mismatch()),
@@ -150,7 +170,7 @@ async fn commit(call: &Call, request: &OffsetCommitRequest, offsets: Vec<Committ
 }
 
 /// Every partition with this code.
-fn refused(request: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
+pub(super) fn refused(request: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
     let mut answered = Answered::default();
     for topic in &request.topics {
         for partition in &topic.partitions {

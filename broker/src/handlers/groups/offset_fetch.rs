@@ -161,7 +161,10 @@ fn shown(name: String, topic_id: Uuid, topic: FetchedTopic) -> OffsetFetchRespon
             committed_offset: offset,
             committed_leader_epoch: epoch.unwrap_or(-1),
             metadata: Some(metadata),
-            ..Default::default()
+            error_code: match topic.unstable.contains(&index) {
+                true => ErrorCode::UNSTABLE_OFFSET_COMMIT,
+                false => ErrorCode::NONE,
+            },
         }
     };
     OffsetFetchResponseTopics {

@@ -316,12 +316,12 @@ fn aborted(
     upto: Offset,
     slice: Option<&FileSlice>,
 ) -> Result<Vec<AbortedTransaction>, Failure> {
-    if slice.is_none() {
+    let Some(slice) = slice else {
         return Ok(Vec::new());
-    }
+    };
     let found = hosted
         .log
-        .aborted_transactions(seam::to_log(from), seam::to_log(upto));
+        .aborted_in(slice, seam::to_log(from), seam::to_log(upto));
     found.map_err(|fault| Failure::plain(errors::of_fault(&fault)))
 }
 

@@ -9,3 +9,4 @@ mod fetch_throttle;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;
 pub mod produce;
+mod produce_guards;

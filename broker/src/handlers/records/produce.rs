@@ -14,8 +14,9 @@ use futures::FutureExt;
 use metadata::access::{Operation, ResourceType};
 use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex};
 use metadata::image::{Image, Topic};
-use partition_log::{Offset, ProduceVersionLimits, check_payload};
+use partition_log::{Guard, InTransaction, Offset, Origin, ProduceVersionLimits, check_payload};
 use smallvec::{SmallVec, smallvec};
+use tokio::sync::oneshot;
 use wire::batch::{Batch, BatchHeader};
 use wire::messages::produce::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceData,
@@ -23,13 +24,14 @@ use wire::messages::produce::{
 };
 use wire::{ErrorCode, Records, RequestHeader};
 
+use super::produce_guards;
 use crate::errors::{self, LogStartShown, ProduceError};
-use crate::handlers::answer::{Answer, Begun, Later, Step, at_work, metered};
+use crate::handlers::answer::{Answer, Begun, Later, Step, metered};
 use crate::handlers::call::{Call, Refusable};
 use crate::handlers::partitions;
 use crate::handlers::topic_names;
 use crate::seam;
-use crate::storage::event::Event;
+use crate::storage::event::{Event, Wish};
 use crate::storage::hosted::NotHere;
 use crate::storage::ticket::{PartState, Ticket};
 
@@ -56,11 +58,18 @@ struct Sorted {
     /// By topic, then partition, in the order in which they were first named; each partition once (F-42).
     topics: Vec<(TopicProduceData, Parts)>,
     ticket: Arc<Ticket>,
+    /// Nothing where the request has a number that means none.
+    acks: Option<Acks>,
+    /// How long it waits for replicas.
+    time: Duration,
+    /// The places of the ticket that are not appended for their transaction's sake.
+    unguarded: BTreeMap<usize, ErrorCode>,
 }
 
 /// Starts a request: its batches are on their way to their lanes when this returns.
 pub fn begin(call: Call, header: RequestHeader, request: ProduceRequest) -> Begun {
-    if !may_write_transactions(&call, &request) {
+    let is_transactional = is_transactional(&request);
+    if is_transactional && !may_write_transactions(&call, &request) {
         return refuse_all(
             &call,
             &header,
@@ -68,15 +77,49 @@ pub fn begin(call: Call, header: RequestHeader, request: ProduceRequest) -> Begu
             ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
         );
     }
-    if let Some(until) = held_until(&call, &request, call.node.now()) {
-        return at_work(hold(call, header, request, until));
+    let held = held_until(&call, &request, call.node.now());
+    if held.is_some() || is_transactional {
+        return begin_later(call, header, request, held);
     }
-    let time = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let (sorted, acks) = dispatch(&call, &request);
+    let (mut sorted, work) = sort(&call, &request);
+    dispatch(&call, &mut sorted, work, std::iter::repeat(Ok(None)));
     let appended = Arc::clone(&sorted.ticket);
     let appended: Later<Step> = Box::pin(async move { appended.appended().await }.map(|()| Step::Appended));
-    let ended: Later<Step> = Box::pin(finish(call, header, sorted, acks, time).map(Step::Ended));
+    let ended: Later<Step> = Box::pin(finish(call, header, sorted).map(Step::Ended));
     Begun::AtWork(smallvec![appended, ended])
+}
+
+/// Starts a request that has to wait before it appends: for the news of a move, or for its transaction's coordinator. Nothing
+/// behind it on its connection is started meanwhile.
+fn begin_later(
+    mut call: Call,
+    header: RequestHeader,
+    request: ProduceRequest,
+    held: Option<Moment>,
+) -> Begun {
+    let (dispatched, ticket) = oneshot::channel::<Arc<Ticket>>();
+    let appended = async move {
+        if let Ok(ticket) = ticket.await {
+            ticket.appended().await;
+        }
+        Step::Appended
+    };
+    let ended = async move {
+        if let Some(until) = held {
+            call = hold(call, &request, until).await;
+        }
+        let (mut sorted, work) = sort(&call, &request);
+        let id = request.transactional_id.as_deref().unwrap_or_default();
+        let guards = produce_guards::guards(&call, id, &work).await;
+        dispatch(&call, &mut sorted, work, guards.into_iter());
+        // The connection may have ended.
+        let _ = dispatched.send(Arc::clone(&sorted.ticket));
+        Step::Ended(finish(call, header, sorted).await)
+    };
+    Begun::AtWork(smallvec![
+        Box::pin(appended) as Later<Step>,
+        Box::pin(ended) as Later<Step>
+    ])
 }
 
 /// Until when the request waits for the news of a move to this broker, if it is for a partition that could have moved
@@ -107,12 +150,10 @@ fn held_until(call: &Call, request: &ProduceRequest, arrived: Moment) -> Option<
     .max()
 }
 
-/// Waits for newer images until the request need not be held any longer, then goes the usual way. Nothing behind it on
-/// its connection is started meanwhile.
-async fn hold(call: Call, header: RequestHeader, request: ProduceRequest, until: Moment) -> Answer {
+/// Waits for newer images until the request need not be held any longer.
+async fn hold(mut call: Call, request: &ProduceRequest, until: Moment) -> Call {
     let arrived = call.node.now();
-    let mut call = call;
-    while held_until(&call, &request, arrived).is_some() {
+    while held_until(&call, request, arrived).is_some() {
         let pause = until.since(call.node.now());
         if tokio::time::timeout(pause, call.node.next_image(call.image.next_offset))
             .await
@@ -122,33 +163,35 @@ async fn hold(call: Call, header: RequestHeader, request: ProduceRequest, until:
         }
         call = call.renewed();
     }
-    let time = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let (sorted, acks) = dispatch(&call, &request);
-    finish(call, header, sorted, acks, time).await
+    call
 }
 
-/// Sends every batch that may be appended to its lane.
-fn dispatch(call: &Call, request: &ProduceRequest) -> (Sorted, Option<Acks>) {
-    let acks = match request.acks {
-        0 => Some(Acks::Nothing),
-        1 => Some(Acks::Leader),
-        -1 => Some(Acks::All),
-        _ => None,
-    };
-    let (sorted, work) = sort(call, request, acks);
-    for (place, (partition, batch)) in work.into_iter().enumerate() {
-        match (call.node.partitions.get(partition), acks) {
-            (Some(hosted), Some(acks)) => hosted.lane.send(Event::Append {
+/// Sends every batch that may be appended to its lane, each with the next guard.
+fn dispatch(
+    call: &Call,
+    sorted: &mut Sorted,
+    work: Work,
+    guards: impl Iterator<Item = Result<Option<Guard>, ErrorCode>>,
+) {
+    for (place, ((partition, batch), guard)) in work.into_iter().zip(guards).enumerate() {
+        match (call.node.partitions.get(partition), sorted.acks, guard) {
+            (Some(hosted), Some(acks), Ok(guard)) => hosted.lane.send(Event::Append {
                 partition,
                 batch,
-                acks,
-                under: None,
+                wish: Wish {
+                    acks,
+                    origin: Origin::Client,
+                    under: None,
+                    transaction: guard.map(InTransaction::Records),
+                },
                 ticket: (Arc::clone(&sorted.ticket), place),
             }),
-            _ => sorted.ticket.report(place, PartState::Gone),
+            (.., guard) => {
+                sorted.unguarded.extend(guard.err().map(|code| (place, code)));
+                sorted.ticket.report(place, PartState::Gone);
+            }
         }
     }
-    (sorted, acks)
 }
 
 /// The topic that a request names.
@@ -160,16 +203,19 @@ fn known_topic<'a>(call: &'a Call, topic: &TopicProduceData) -> Option<&'a Arc<T
     }
 }
 
-/// a transactional batch needs a transactional id, and the right to write with it.
-fn may_write_transactions(call: &Call, request: &ProduceRequest) -> bool {
-    let is_transactional = request
+fn is_transactional(request: &ProduceRequest) -> bool {
+    request
         .topic_data
         .iter()
         .flat_map(|topic| &topic.partition_data)
         .filter_map(|partition| partition.records.bytes())
-        .any(|bytes| BatchHeader::parse(bytes).is_ok_and(|batch| batch.attributes.is_transactional()));
+        .any(|bytes| BatchHeader::parse(bytes).is_ok_and(|batch| batch.attributes.is_transactional()))
+}
+
+/// a transactional batch needs a transactional id, and the right to write with it.
+fn may_write_transactions(call: &Call, request: &ProduceRequest) -> bool {
     let id = request.transactional_id.as_deref();
-    !is_transactional || id.is_some_and(|id| call.may(Operation::Write, ResourceType::TransactionalId, id))
+    id.is_some_and(|id| call.may(Operation::Write, ResourceType::TransactionalId, id))
 }
 
 /// Whether the client may write to the topic. Of one that has an id and is not known there is nothing to ask.
@@ -184,7 +230,13 @@ fn may_write(call: &Call, topic: &TopicProduceData) -> bool {
 
 type Work = Vec<(PartitionId, Batch)>;
 
-fn sort(call: &Call, request: &ProduceRequest, acks: Option<Acks>) -> (Sorted, Work) {
+fn sort(call: &Call, request: &ProduceRequest) -> (Sorted, Work) {
+    let acks = match request.acks {
+        0 => Some(Acks::Nothing),
+        1 => Some(Acks::Leader),
+        -1 => Some(Acks::All),
+        _ => None,
+    };
     let mut work: Work = Vec::new();
     let mut topics: Vec<(TopicProduceData, Parts)> = Vec::new();
     // A request may name thousands: looking each up among those before it would take minutes.
@@ -206,7 +258,7 @@ fn sort(call: &Call, request: &ProduceRequest, acks: Option<Acks>) -> (Sorted, W
             let parts = &mut topics[at].1;
             let before = named.get(&(at, partition.index)).copied();
             let checked = match is_open[at] {
-                true => check(call, request, topic, partition, acks),
+                true => check(call, topic, partition, acks),
                 false => Err((ProduceError::hidden(ErrorCode::TOPIC_AUTHORIZATION_FAILED), None)),
             };
             let part = match checked {
@@ -237,7 +289,14 @@ fn sort(call: &Call, request: &ProduceRequest, acks: Option<Acks>) -> (Sorted, W
         }
     }
     let ticket = Arc::new(Ticket::new(work.iter().map(|(id, _)| *id).collect()));
-    (Sorted { topics, ticket }, work)
+    let sorted = Sorted {
+        topics,
+        ticket,
+        acks,
+        time: Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0)),
+        unguarded: BTreeMap::new(),
+    };
+    (sorted, work)
 }
 
 type Refused = (ProduceError, Option<(Option<BrokerId>, LeaderEpoch)>);
@@ -245,7 +304,6 @@ type Refused = (ProduceError, Option<(Option<BrokerId>, LeaderEpoch)>);
 /// for one partition. Gives the one batch that is to be appended.
 fn check(
     call: &Call,
-    request: &ProduceRequest,
     topic: &TopicProduceData,
     partition: &PartitionProduceData,
     acks: Option<Acks>,
@@ -278,11 +336,6 @@ fn check(
     if topic_names::is_internal(&known.name) {
         return Err(refuse(ErrorCode::INVALID_TOPIC_EXCEPTION));
     }
-    if batch.header.attributes.is_transactional() {
-        // The id names a transaction, and no coordinator here knows any.
-        let _ = &request.transactional_id;
-        return Err(refuse(ErrorCode::INVALID_PRODUCER_ID_MAPPING));
-    }
     if let Err(why) = call.node.partitions.find(id, state, call.node.id) {
         let hint = (why == NotHere::Unknown).then_some((state.leader, state.leader_epoch));
         return Err((ProduceError::hidden(errors::of_absence(why)), hint));
@@ -290,23 +343,13 @@ fn check(
     Ok((id, batch))
 }
 
-async fn finish(
-    call: Call,
-    header: RequestHeader,
-    sorted: Sorted,
-    acks: Option<Acks>,
-    time: Duration,
-) -> Answer {
+async fn finish(call: Call, header: RequestHeader, sorted: Sorted) -> Answer {
+    let acks = sorted.acks;
     let waits = (acks == Some(Acks::All)).then(|| call.node.metrics.waiting.produce());
-    if tokio::time::timeout(time, sorted.ticket.decided()).await.is_err() {
-        // Appends take their time on a slow disk, and their outcome must be known; only waits can be given up.
-        sorted.ticket.appended().await;
-        for (partition, waiter) in sorted.ticket.expire() {
-            if let Some(hosted) = call.node.partitions.get(partition) {
-                hosted.lane.send(Event::Forget(partition, waiter));
-            }
-        }
-    }
+    call.node
+        .partitions
+        .decide_within(&sorted.ticket, sorted.time)
+        .await;
     drop(waits);
     let states = sorted.ticket.take();
     let mut states: Vec<Option<PartState>> = states.into_iter().map(Some).collect();
@@ -324,7 +367,10 @@ async fn finish(
                 .map(|(index, part, batch)| {
                     let mut answer = match part {
                         Part::Refused(error, hint) => failed(index, error, None, &mut hints, hint),
-                        Part::AtWork(place) => outcome(index, states[place].take(), &mut hints),
+                        Part::AtWork(place) => match sorted.unguarded.get(&place) {
+                            Some(code) => failed(index, ProduceError::hidden(*code), None, &mut hints, None),
+                            None => outcome(index, states[place].take(), &mut hints),
+                        },
                     };
                     if let Some(batch) = &batch {
                         answer.error_code = call.put_off.told(index, batch, answer.error_code);

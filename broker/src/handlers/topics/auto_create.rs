@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_core::coordinator::{Kind, OFFSETS, TRANSACTIONS};
 use millrace_proto::v1;
 use tracing::{debug, warn};
 
@@ -21,9 +22,9 @@ pub fn ask_for<'a>(call: &Call, names: impl IntoIterator<Item = &'a str>) {
     ask(call, Some(call.caller()), names);
 }
 
-/// Asks for the topic of the group coordinators. It is this broker that needs it, whatever the client may do.
-pub fn ask_for_offsets(call: &Call) {
-    ask(call, None, [coordinator::OFFSETS]);
+/// Asks for the topic of a kind of coordinators. It is this broker that needs it, whatever the client may do.
+pub fn ask_for_internal(call: &Call, kind: Kind) {
+    ask(call, None, [kind.topic()]);
 }
 
 fn ask<'a>(call: &Call, caller: Option<v1::Caller>, names: impl IntoIterator<Item = &'a str>) {
@@ -53,7 +54,8 @@ fn as_it_is_made(node: &Node, name: &str) -> v1::NewTopic {
     let explicitly = |key: &str, value: i32| node.config.given_text(key).map(|_| value);
     let topics = &node.settings.topics;
     match name {
-        coordinator::OFFSETS => coordinator::offsets_topic(&node.config),
+        OFFSETS => coordinator::internal_topic(&node.config, Kind::Groups),
+        TRANSACTIONS => coordinator::internal_topic(&node.config, Kind::Transactions),
         name => v1::NewTopic {
             name: name.to_owned(),
             partitions: explicitly(
@@ -79,11 +81,18 @@ fn tell(node: &Node, asked: &[String], reply: &v1::CreateTopicsReply) {
         return;
     };
     let topics = few(&names);
-    match names.iter().any(|name| name == coordinator::OFFSETS) {
-        true => warn!(%topics, %why, times,
+    match Kind::ALL
+        .into_iter()
+        .find(|kind| names.iter().any(|name| name == kind.topic()))
+    {
+        Some(Kind::Transactions) => warn!(%topics, %why, times,
+            "transactions are not served: the topic of their states cannot be made. Start as many brokers as \
+             transaction.state.log.replication.factor says, or set it and transaction.state.log.min.isr to how many there are \
+             and restart the brokers"),
+        Some(Kind::Groups) => warn!(%topics, %why, times,
             "consumer groups are not served: the topic of their offsets cannot be made. Start as many brokers as \
              offsets.topic.replication.factor says, or set it to how many there are and restart the brokers"),
-        false => warn!(%topics, %why, times, "topics that a client named were refused"),
+        None => warn!(%topics, %why, times, "topics that a client named were refused"),
     }
 }
 

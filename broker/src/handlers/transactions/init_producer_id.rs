@@ -1,37 +1,77 @@
-//! InitProducerId for idempotent producers (T-12). Transactions have no coordinator yet, and the answer says so.
+//! InitProducerId: any broker has an id for an idempotent producer (T-12); a transactional one gets it from its coordinator
+//! (T-13 to T-16).
 //!
 //! Must not: hand an id to a producer that asked for a transaction.
 
-use metadata::access::{Operation, ResourceType};
+use broker_core::transaction::{Init, Producer, Request, Timeout};
+use metadata::access::Operation;
 use wire::ErrorCode;
 use wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
+use super::transaction;
 use crate::handlers::call::{Call, Refusable};
+use crate::transactions::verify;
 
-/// "Not given", for id and epoch.
-const ABSENT: i8 = -1;
+/// First version that knows PRODUCER_FENCED.
+const KNOWS_FENCED: i16 = 4;
 
 /// Answers the request.
-pub fn answer(call: &Call, request: &InitProducerIdRequest) -> InitProducerIdResponse {
-    let id_given = request.producer_id != i64::from(ABSENT);
-    let epoch_given = request.producer_epoch != i16::from(ABSENT);
-    match &request.transactional_id {
-        Some(id) if !call.may(Operation::Write, ResourceType::TransactionalId, id) => {
-            return refusal(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-        }
-        None if !call.may_write_idempotently() => return refusal(ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
-        Some(id) if id.is_empty() => return refusal(ErrorCode::INVALID_REQUEST),
-        _ if id_given != epoch_given => return refusal(ErrorCode::INVALID_REQUEST),
-        Some(_) => return refusal(ErrorCode::COORDINATOR_NOT_AVAILABLE),
-        None => {}
-    }
-    match call.node.producer_ids.take() {
-        Ok(id) => InitProducerIdResponse {
-            producer_id: id.0,
-            producer_epoch: 0,
+pub async fn answer(call: Call, request: InitProducerIdRequest) -> InitProducerIdResponse {
+    let producer = match &request.transactional_id {
+        Some(id) => transactional(&call, id, &request).await,
+        None => idempotent(&call, &request),
+    };
+    match producer {
+        Ok(producer) => InitProducerIdResponse {
+            producer_id: producer.id.0,
+            producer_epoch: producer.epoch,
             ..Default::default()
         },
-        Err(_) => refusal(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS),
+        Err(code) => refusal(transaction::as_known(&call, KNOWS_FENCED, code)),
+    }
+}
+
+fn idempotent(call: &Call, request: &InitProducerIdRequest) -> Result<Producer, ErrorCode> {
+    if !call.may_write_idempotently() {
+        return Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+    }
+    expected(request)?;
+    let id = call
+        .node
+        .producer_ids
+        .take()
+        .map_err(|_| ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)?;
+    Ok(Producer { id, epoch: 0 })
+}
+
+async fn transactional(
+    call: &Call,
+    id: &str,
+    request: &InitProducerIdRequest,
+) -> Result<Producer, ErrorCode> {
+    transaction::check_right(call, Operation::Write, id)?;
+    let mut timeout = Timeout::After(request.transaction_timeout_ms);
+    if request.enable2_pc {
+        transaction::check_right(call, Operation::TwoPhaseCommit, id)?;
+        if !call.node.config.truth("transaction.two.phase.commit.enable") {
+            return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+        }
+        timeout = Timeout::Never;
+    }
+    let expected = expected(request)?;
+    if request.keep_prepared_txn {
+        return Err(ErrorCode::UNSUPPORTED_VERSION);
+    }
+    let init = |id| Request::Init(id, Init { timeout, expected });
+    transaction::named(verify::ask_here(&call.node, &call.image, id.into(), init).await?)
+}
+
+/// Who the producer takes itself to be: it names both its id and its epoch, or neither.
+fn expected(request: &InitProducerIdRequest) -> Result<Option<Producer>, ErrorCode> {
+    match (request.producer_id, request.producer_epoch) {
+        (-1, -1) => Ok(None),
+        (-1, _) | (_, -1) => Err(ErrorCode::INVALID_REQUEST),
+        (id, epoch) => Ok(Some(transaction::producer(id, epoch))),
     }
 }
 

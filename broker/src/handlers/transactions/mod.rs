@@ -1,3 +1,11 @@
-//! The ids of producers. Transactions have no coordinator yet.
+//! The ids of producers, and their transactions.
 
+pub mod add_offsets_to_txn;
+pub mod add_partitions_to_txn;
+pub mod describe_producers;
+pub mod describe_transactions;
+pub mod end_txn;
 pub mod init_producer_id;
+pub mod list_transactions;
+mod transaction;
+pub mod write_txn_markers;

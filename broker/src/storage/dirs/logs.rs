@@ -131,6 +131,10 @@ impl Dirs {
         if !report.set_aside.is_empty() {
             warn!(%partition, files = ?report.set_aside, "files that are no segments of this log are set aside");
         }
+        if 0 < report.rebuilt_aborted {
+            warn!(%partition, segments = report.rebuilt_aborted,
+                "indexes of aborted transactions were missing, changed or not known here; they are made anew from the log");
+        }
         if let Some(cut) = &report.tail_cut {
             warn!(%partition, log_end = cut.log_end.0, removed_bytes = cut.removed_bytes, why = %cut.why,
                 "a damaged tail was cut off");

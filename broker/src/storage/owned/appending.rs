@@ -11,20 +11,12 @@ use metadata::ids::LeaderEpoch;
 use partition_log::{AppendError, AppendOutcome, AppendRefusal, Appended, LeaderAppend, Origin, SyncNeed};
 use wire::batch::Batch;
 
+use super::super::event::Wish;
 use super::super::shared::Shared;
 use super::super::ticket::{PartState, Ticket};
 use super::super::told::{Told, Waits};
 use super::{Owned, Unanswered};
 use crate::seam;
-
-/// Under which conditions a batch is appended.
-#[derive(Clone, Copy, Debug)]
-pub struct Wish {
-    /// What the producer wants to be told.
-    pub acks: Acks,
-    /// Only under this leadership; none for clients.
-    pub under: Option<LeaderEpoch>,
-}
 
 impl Owned {
     /// Appends a producer's batch.
@@ -52,15 +44,12 @@ impl Owned {
         let how = LeaderAppend {
             leader_epoch,
             now: shared.wall(),
-            origin: match wish.under {
-                Some(_) => Origin::Coordinator,
-                None => Origin::Client,
-            },
+            origin: wish.origin,
         };
         let appended = self
             .settle_recovery_point(shared)
             .map_err(AppendError::Fault)
-            .and_then(|()| self.log.append_as_leader(batch, how));
+            .and_then(|()| self.log.append_in(wish.transaction, batch, how));
         match appended {
             Ok(appended) => {
                 self.count(appended);
@@ -117,7 +106,7 @@ impl Owned {
     }
 
     fn admits(&self, batch: &Batch, wish: Wish) -> Result<LeaderEpoch, ProduceRefusal> {
-        let is_repeated = || self.log.repeats(batch);
+        let is_repeated = || wish.origin == Origin::Client && self.log.repeats(batch);
         match wish.under {
             Some(under) => self.replica.admits_under(under, wish.acks, is_repeated),
             None => self.replica.admits(wish.acks, is_repeated),

@@ -69,6 +69,8 @@ impl Owned {
             followers: Default::default(),
             traffic,
             lag: AtomicU64::new(0),
+            producers: 0.into(),
+            open_written_ms: i64::MAX.into(),
         });
         if shared.partitions.insert(Arc::clone(&hosted)) {
             info!(partition = %hosted.name, "the log is open now: its partition is served here again");

@@ -6,6 +6,7 @@
 mod builder;
 mod error;
 mod header;
+mod marker;
 mod record;
 mod stream;
 mod thinning;
@@ -15,6 +16,7 @@ pub use error::BatchError;
 pub use header::{
     Attributes, BatchHeader, HEADER_SIZE, TimestampType, checksum, seal, set_base_offset, set_leader_epoch,
 };
+pub use marker::Marker;
 pub use record::{Header, Headers, Record, RecordIter};
 pub use stream::{Outline, RecordStream};
 pub use thinning::{Thinned, Thinning};

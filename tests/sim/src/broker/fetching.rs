@@ -172,6 +172,10 @@ impl Broker {
                 _ => self.producer_ids.refused(now),
             },
             (Some(Errand::ProducerIds), _) => self.producer_ids.refused(now),
+            (Some(Errand::Verify(place, guard)), told) => self.verified(at, place, guard, told, out),
+            (Some(Errand::Mark(post, id, partition)), told) => {
+                self.marker_answered(at, post, (id, partition), told, out)
+            }
         }
     }
 

@@ -136,7 +136,9 @@ impl Hosted {
 fn keyed(batch: &Batch) -> Option<KeyedBatch> {
     let header = &batch.header;
     let body = batch.check().and_then(|()| batch.body(usize::MAX)).ok()?;
-    let records = batch.records(&body).map(|record| {
+    // What compaction does to transactions, those who read them judge.
+    let is_judged = !header.attributes.is_transactional();
+    let records = batch.records(&body).filter(|_| is_judged).map(|record| {
         let record = record.ok()?;
         let mut digest = Digest::default();
         digest.note(&(header.base_timestamp + record.timestamp_delta).to_le_bytes());
@@ -149,7 +151,7 @@ fn keyed(batch: &Batch) -> Option<KeyedBatch> {
         })
     });
     Some(KeyedBatch {
-        producer: Some(header.producer_id).filter(|id| 0 <= *id),
+        producer: Some(header.producer_id).filter(|id| is_judged && 0 <= *id),
         last: Offset(header.last_offset()),
         has_horizon: header.attributes.has_delete_horizon(),
         records: records.collect::<Option<_>>()?,

@@ -4,6 +4,7 @@
 //! Must not: decide anything. What an event means is asked of `broker-core`, what bytes mean of `partition-log`.
 
 mod cleaning;
+mod coordinating;
 mod dirs;
 mod fetching;
 mod following;
@@ -13,9 +14,12 @@ mod hosted;
 mod life;
 mod metadata_in;
 mod partitions;
+mod post_log;
 mod posts;
 mod producing;
 mod reading;
+mod transaction_log;
+mod transactions;
 mod turns;
 mod waits;
 
@@ -34,18 +38,19 @@ use broker_core::producer_ids::ProducerIds;
 use broker_core::proposals::Proposals;
 use broker_core::replica::Assignment;
 use broker_core::time::Moment;
+use broker_core::transaction::{Marked, Marker};
 use host::{SimDisk, WallMs};
 use metadata::ids::{BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use metadata::uuid::Uuid;
 use partition_log::{
-    CleanerLimits, Cleaning, DirOwner, LogConfig, LogDirError, Replacement, SyncJob, TopicPartition,
+    CleanerLimits, Cleaning, DirOwner, Guard, LogConfig, LogDirError, Replacement, SyncJob, TopicPartition,
 };
 
 use self::dirs::Dirs;
 use self::hosted::Hosted;
 pub use self::posts::GroupConfig;
-use self::posts::{GroupAppend, Groups};
+use self::posts::{Built, Groups};
 use self::waits::{Connection, Errand, Held, Parked, Place, Work};
 use crate::agenda::Agenda;
 use crate::chance::Chance;
@@ -79,7 +84,7 @@ pub struct Config {
     pub checkpoint_interval: Duration,
     /// How long a write takes at most while the disk is well.
     pub write_max: Duration,
-    /// How it coordinates groups, where there are any.
+    /// How it coordinates groups and transactions, where there are any.
     pub groups: Option<GroupConfig>,
 }
 
@@ -88,7 +93,7 @@ enum Later {
     /// A lane takes in an image.
     Lane(usize, Arc<Image>),
     /// A produced batch reaches the log.
-    Produce(Place),
+    Produce(Place, Option<Guard>),
     /// Fetched batches, or a truncation, reach the log.
     Follow(Work),
     /// A log is synced.
@@ -99,16 +104,20 @@ enum Later {
     Checkpoint,
     /// The log cleaner takes a step.
     Clean,
-    /// The group coordinator looks for posts.
+    /// The coordinators look for posts.
     LookForPosts,
     /// The log of a post is read.
     LoadPost(PartitionId, LeaderEpoch),
     /// What a post decided is sent off.
-    SendGroups(PartitionId, LeaderEpoch),
+    SendWrites(PartitionId, LeaderEpoch),
     /// It reaches the log.
-    AppendGroups(GroupAppend),
+    AppendWrites(PartitionId, LeaderEpoch, Box<Built>),
     /// A post has waited long enough for the in-sync replicas.
     GroupPatience(WaiterId),
+    /// A marker reaches the log.
+    Mark(CallKey, PartitionId, Marker),
+    /// A post hears of markers that went to nobody.
+    Marked((PartitionId, LeaderEpoch), Marked),
 }
 
 /// A broker's process.
@@ -149,6 +158,8 @@ pub struct Broker {
     waiters: BTreeMap<WaiterId, Place>,
     /// Produce requests that wait for replicas, with the offset of their first record and the one behind their last.
     pendings: BTreeMap<Place, (Pending, Offset, Offset)>,
+    /// Markers that do, and who asked for them.
+    marking: BTreeMap<WaiterId, CallKey>,
     next_waiter: u64,
     held: Vec<Held>,
     parked: VecDeque<Parked>,
@@ -232,6 +243,7 @@ impl Broker {
             connections: BTreeMap::new(),
             waiters: BTreeMap::new(),
             pendings: BTreeMap::new(),
+            marking: BTreeMap::new(),
             next_waiter: 0,
             held: Vec::new(),
             parked: VecDeque::new(),

@@ -1,20 +1,23 @@
-//! What the group coordinator of a process holds: its posts, what they wait for, and what is on its way to their logs.
+//! What the coordinators of a process hold: their posts, what they wait for, and what is on its way to their logs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::group::{Post, Posts, Record, ReplyId, Settings, Shard, WriteId};
+use broker_core::coordinator::{Entry, Kind, Post, Posts, Settings, Shard};
 use broker_core::offsets::Offset;
 use broker_core::produce::WaiterId;
+use broker_core::shard::{ReplyId, WriteId};
 use broker_core::time::Moment;
-use bytes::Bytes;
-use metadata::ids::{LeaderEpoch, PartitionId, PartitionIndex};
+use metadata::ids::{LeaderEpoch, PartitionId};
 use metadata::image::Image;
+use partition_log::InTransaction;
+use wire::batch::Batch;
 
 use super::waits::Place;
 use crate::chance::Chance;
 use crate::fact::OffsetKey;
+use crate::message::CallKey;
 
 /// How the coordinator is configured.
 #[derive(Clone, Debug)]
@@ -33,7 +36,7 @@ pub(super) struct Groups {
     pub posts: Posts,
     /// The image that was last looked at for posts.
     pub seen: Arc<Image>,
-    pub slots: BTreeMap<PartitionIndex, Slot>,
+    pub slots: BTreeMap<PartitionId, Slot>,
     pub following: BTreeMap<WaiterId, Following>,
     pub next_reply: u64,
     pub next_newcomer: u64,
@@ -43,25 +46,35 @@ pub(super) struct Groups {
 
 /// A partition that this broker leads.
 pub(super) struct Slot {
-    pub partition: PartitionId,
+    pub kind: Kind,
     pub post: Post,
     pub loading: Option<Loading>,
-    pub waiting: BTreeMap<ReplyId, (Place, Asked)>,
+    pub waiting: BTreeMap<ReplyId, Asker>,
     /// What is to be appended.
-    pub outgoing: Vec<(WriteId, Vec<Record>)>,
+    pub outgoing: Vec<(WriteId, Entry)>,
     /// What is in the log, and nobody waits for any longer.
     pub overdue: Vec<Following>,
 }
 
 /// A log that is read, and not known to be committed.
 pub(super) struct Loading {
-    pub shard: Box<Shard>,
+    pub shard: Shard,
     pub end: Offset,
+}
+
+/// Who waits for a post.
+pub(super) enum Asker {
+    Client(Place, Asked),
+    /// A partition's, for a verification.
+    Leader(CallKey),
+    /// A transaction's, for a marker.
+    Coordinator(CallKey),
 }
 
 /// What judges are told of an answer.
 pub(super) enum Asked {
-    Membership,
+    /// Nothing.
+    AsItIs,
     Commit(Vec<(OffsetKey, String)>),
     Fetch(Vec<OffsetKey>),
 }
@@ -75,11 +88,10 @@ pub(super) struct Following {
 }
 
 /// A batch of whole writes on its way to the log.
-pub(super) struct GroupAppend {
-    pub partition: PartitionId,
-    pub under: LeaderEpoch,
+pub(super) struct Built {
+    pub batch: Batch,
+    pub transaction: Option<InTransaction>,
     pub writes: Vec<WriteId>,
-    pub bytes: Bytes,
     /// Committed offsets among its records: which record, of what, and the commit's own name.
     pub offsets: Vec<(i64, OffsetKey, String)>,
 }
@@ -105,9 +117,9 @@ impl Groups {
     }
 
     /// The post at this place, where it still is that of this leadership.
-    pub fn under(&mut self, index: PartitionIndex, under: LeaderEpoch) -> Option<&mut Slot> {
+    pub fn under(&mut self, place: PartitionId, under: LeaderEpoch) -> Option<&mut Slot> {
         self.slots
-            .get_mut(&index)
+            .get_mut(&place)
             .filter(|slot| slot.post.under() == under)
     }
 }

@@ -4,23 +4,26 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use broker_core::fetch::Wake;
-use broker_core::group::OFFSETS;
 use broker_core::hints::{self, Arrival};
 use broker_core::offsets::{LogEnd, Offset};
 use broker_core::pipeline::{Effect, Ending, Event, Kind, Limits, Overlap, Pipeline};
 use broker_core::produce::{Acks, Pending, ProduceRefusal, Verdict, WaitOutcome, WaiterId};
+use broker_core::time::Moment;
 use metadata::ids::PartitionId;
 use partition_log::{
-    AppendError, AppendOutcome, AppendRefusal, LeaderAppend, Origin, ProduceVersionLimits, check_payload,
+    AppendError, AppendOutcome, AppendRefusal, Guard, InTransaction, LeaderAppend, Origin,
+    ProduceVersionLimits, check_payload,
 };
 
 use super::hosted::to_core;
+use super::posts::{Asked, Asker};
 use super::waits::{Connection, Held, Place};
 use super::{Broker, Later};
 use crate::fact::Fact;
 use crate::marks::Mark;
 use crate::message::{self, ClientAnswer, ClientAsk, ClientError, ClientRequest, StreamKey, Word};
 use crate::node::{At, Output};
+use crate::setup;
 
 /// What clients ask for as `timeout.ms`.
 const TIMEOUT: Duration = Duration::from_millis(1500);
@@ -180,26 +183,40 @@ impl Broker {
             let (by, number, before) = (self.incarnation, request.number, earlier.number);
             out.push(Output::Fact(Fact::StartedBeforeItsTurn { by, number, before }));
         }
-        match request.what.clone() {
-            ClientAsk::Produce { partition, .. } => self.arrived(
-                at,
-                Held {
-                    place,
-                    partition,
-                    arrived,
-                    until: arrived,
-                },
-                out,
-            ),
+        self.handle(at, place, arrived, request.what.clone(), out);
+    }
+
+    fn handle(&mut self, at: At, place: Place, arrived: Moment, ask: ClientAsk, out: &mut Vec<Output>) {
+        match ask {
+            ClientAsk::Produce {
+                partition,
+                writer: Some(writer),
+                ..
+            } => self.enter(at, place, (partition, 0), &writer, out),
+            ClientAsk::Produce { partition, .. } => {
+                let until = arrived;
+                self.arrived(
+                    at,
+                    Held {
+                        place,
+                        partition,
+                        arrived,
+                        until,
+                    },
+                    out,
+                );
+            }
             ClientAsk::Fetch {
                 partition,
                 offset,
                 leader_epoch,
-            } => {
-                self.consumer_reads(at, place, (partition, offset, leader_epoch), out);
-            }
-            ClientAsk::Locate => {
-                let (upto, located) = (self.image().next_offset, self.located());
+                isolation,
+            } => self.consumer_reads(at, place, (partition, offset, leader_epoch, isolation), out),
+            ask @ (ClientAsk::Locate | ClientAsk::LocateOfTransactions) => {
+                let (upto, located) = (
+                    self.image().next_offset,
+                    self.located(matches!(ask, ClientAsk::Locate)),
+                );
                 self.end(at, place, ClientAnswer::Located(upto, located), out);
             }
             ClientAsk::ProducerId => {
@@ -215,16 +232,24 @@ impl Broker {
                 self.end(at, place, ClientAnswer::Coordinator(coordinator), out);
             }
             ClientAsk::Group(group, ask) => self.group_asked(at, place, (group, *ask), out),
+            ClientAsk::Transaction(request) => {
+                self.transaction_asked(at, Asker::Client(place, Asked::AsItIs), request, out)
+            }
+            ClientAsk::Stage(stage) => self.stage_asked(at, place, &stage, out),
         }
     }
 
-    fn located(&self) -> BTreeMap<PartitionId, message::Place> {
+    fn located(&self, is_plain: bool) -> BTreeMap<PartitionId, message::Place> {
         let image = self.image();
         // Clients read and write what is theirs.
-        let topics = image.topics.iter().filter(|(_, held)| held.name != OFFSETS);
+        let topics = image
+            .topics
+            .iter()
+            .filter(|(_, held)| setup::is_plain(&held.name) == is_plain);
         let places = topics.flat_map(|(topic, held)| {
             held.partitions.iter().map(|(index, state)| {
                 let place = message::Place {
+                    topic: held.name.clone(),
                     leader: state.leader,
                     leader_epoch: state.leader_epoch,
                     replicas: state.replicas.clone(),
@@ -249,7 +274,7 @@ impl Broker {
         match hints::arrival(image, held.partition, self.config.me, deposed, held.arrived, now) {
             Arrival::Lead => {
                 let due = self.write_at(at);
-                self.later.put(due, Later::Produce(held.place));
+                self.later.put(due, Later::Produce(held.place, None));
             }
             Arrival::Hold { until } => self.held.push(Held { until, ..held }),
             Arrival::Refuse(_) => self.refuse(at, held.place, ClientError::NotLeader, out),
@@ -266,12 +291,12 @@ impl Broker {
     }
 
     /// The batch of a Produce reaches the log.
-    pub(super) fn append(&mut self, at: At, place: Place, out: &mut Vec<Output>) {
+    pub(super) fn append(&mut self, at: At, place: Place, guard: Option<Guard>, out: &mut Vec<Output>) {
         let Some(connection) = self.connections.get(&place.connection) else {
             return;
         };
         let (request, _) = &connection.requests[&place.request];
-        let ClientAsk::Produce { partition, batch } = request.what.clone() else {
+        let ClientAsk::Produce { partition, batch, .. } = request.what.clone() else {
             return;
         };
         let Some(hosted) = self.hosted.get_mut(&partition) else {
@@ -290,11 +315,17 @@ impl Broker {
             now: Self::wall(at),
             origin: Origin::Client,
         };
-        let appended = match hosted.log.append_as_leader(&batch, append) {
+        let appended = match hosted
+            .log
+            .append_in(guard.map(InTransaction::Records), &batch, append)
+        {
             Ok(appended) => appended,
             Err(AppendError::Refused(AppendRefusal::OutOfOrderSequence { .. })) => {
                 out.push(Output::Mark(Mark::SequenceRefused));
                 return self.refuse(at, place, ClientError::OutOfOrderSequence, out);
+            }
+            Err(AppendError::Refused(AppendRefusal::GuardOutdated)) => {
+                return self.refuse(at, place, ClientError::NotLeader, out);
             }
             Err(AppendError::Refused(refusal)) => {
                 return self.refuse(at, place, ClientError::Refused(refusal.to_string()), out);
@@ -365,6 +396,9 @@ impl Broker {
         outcome: WaitOutcome,
         out: &mut Vec<Output>,
     ) {
+        if let Some(call) = self.marking.remove(&waiter) {
+            return Self::marker_completed(call, outcome, out);
+        }
         let Some(place) = self.waiters.remove(&waiter) else {
             return self.group_completed(at, waiter, outcome, out);
         };

@@ -7,12 +7,14 @@ use broker_core::fetch::{self, Bound, Claim, FetchRefusal, Isolation, LeaderHint
 use broker_core::fetcher::{Failure, Fetch};
 use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart, Offset};
 use broker_core::replica::{FollowerFetch, Serving};
+use broker_core::transaction::Request;
 use bytes::Bytes;
 use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionId};
-use partition_log::FirstBatch;
+use partition_log::{FileSlice, FirstBatch};
 
 use super::Broker;
 use super::hosted::{to_core, to_log};
+use super::posts::Asker;
 use super::waits::{Consume, Parked, Place, Waiting};
 use crate::message::{Ask, CallKey, ClientAnswer, ClientError, Fetched, FollowerAnswer, Told};
 use crate::node::{At, Output};
@@ -97,6 +99,10 @@ impl Broker {
                 let start = self.as_leader(partition, epoch).map(|log| log.start);
                 out.push(Output::Answer(call, Told::LogStart(start)));
             }
+            Ask::Verify(id, add) => {
+                self.transaction_asked(at, Asker::Leader(call), Request::Add(id, add), out)
+            }
+            Ask::Mark(marker, partition) => self.marker_asked(at, call, marker, &partition, out),
             Ask::Command(_) => {}
         }
     }
@@ -118,11 +124,14 @@ impl Broker {
         }
     }
 
-    fn read_as_consumer(&self, (partition, offset, leader_epoch): Consume) -> Result<Fetched, ClientError> {
+    fn read_as_consumer(
+        &self,
+        (partition, offset, leader_epoch, isolation): Consume,
+    ) -> Result<Fetched, ClientError> {
         let hosted = self.hosted.get(&partition).ok_or(ClientError::NotLeader)?;
         let reader = Reader::Consumer {
             origin: Origin::Known,
-            isolation: Isolation::ReadUncommitted,
+            isolation,
         };
         let claim = Claim {
             leader_epoch,
@@ -148,8 +157,17 @@ impl Broker {
             Bound::Watermark => watermark,
             Bound::LastStable => to_core(bounds.last_stable),
         };
-        let batches = read(&hosted.log.view(), offset, upto);
+        let view = hosted.log.view();
+        let slice = slice(&view, offset, upto);
+        let aborted = match &slice {
+            Some(slice) if isolation == Isolation::ReadCommitted => {
+                view.aborted_in(slice, to_log(offset), to_log(upto))
+            }
+            _ => Ok(Vec::new()),
+        };
+        let batches = read(slice);
         Ok(Fetched {
+            aborted: aborted.map_err(|_| ClientError::TryAgain("the disk"))?,
             batches,
             watermark: HighWatermark(watermark),
         })
@@ -208,7 +226,7 @@ impl Broker {
             }
         }
         fetch::check_range(fetch.offset, start, end).map_err(|refusal| failure(&refusal))?;
-        let batches = read(&hosted.log.view(), fetch.offset, end.0);
+        let batches = read(slice(&hosted.log.view(), fetch.offset, end.0));
         let fetched = FollowerFetch {
             leader_epoch: view.leader_epoch,
             broker_epoch: epoch,
@@ -231,10 +249,14 @@ impl Broker {
     }
 }
 
-/// Bytes of whole batches, at least one; a read that fails gives none, and is tried again.
-fn read(view: &partition_log::ReadView, from: Offset, upto: Offset) -> Bytes {
-    let slice = view.read(to_log(from), to_log(upto), PARTITION_BYTES_MAX, FirstBatch::Whole);
-    let bytes = slice.ok().flatten().and_then(|slice| slice.read().ok());
+/// Whole batches, at least one; a read that fails gives none, and is tried again.
+fn slice(view: &partition_log::ReadView, from: Offset, upto: Offset) -> Option<FileSlice> {
+    view.read(to_log(from), to_log(upto), PARTITION_BYTES_MAX, FirstBatch::Whole)
+        .ok()?
+}
+
+fn read(slice: Option<FileSlice>) -> Bytes {
+    let bytes = slice.and_then(|slice| slice.read().ok());
     bytes.map(Bytes::from).unwrap_or_default()
 }
 

@@ -17,7 +17,7 @@ impl Broker {
     fn do_later(&mut self, at: At, later: Later, out: &mut Vec<Output>) {
         match later {
             Later::Lane(lane, image) => self.lane_takes_in(at, lane, image, out),
-            Later::Produce(place) => self.append(at, place, out),
+            Later::Produce(place, guard) => self.append(at, place, guard, out),
             Later::Follow(work) => self.carry_work(at, work, out),
             Later::Sync(partition, job) => self.sync(at, partition, &job, out),
             Later::OpenAgain(partition) => self.open_again(at, partition, out),
@@ -29,8 +29,12 @@ impl Broker {
             Later::Clean => self.clean(at, out),
             Later::LookForPosts => self.look_for_posts(at, out),
             Later::LoadPost(partition, under) => self.load_post(at, partition, under, out),
-            Later::SendGroups(partition, under) => self.send_groups(at, partition, under),
-            Later::AppendGroups(append) => self.append_groups(at, append, out),
+            Later::SendWrites(partition, under) => self.send_writes(at, partition, under),
+            Later::AppendWrites(partition, under, built) => {
+                self.append_writes(at, (partition, under), *built, out)
+            }
+            Later::Mark(call, partition, marker) => self.append_marker(at, call, partition, marker, out),
+            Later::Marked(post, marked) => self.marked(at, post, marked, out),
             Later::GroupPatience(waiter) => self.group_patience(at, waiter, out),
         }
     }

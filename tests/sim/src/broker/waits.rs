@@ -3,14 +3,16 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use broker_core::fetch::{Bound, Wake, woken_by};
+use broker_core::fetch::{Bound, Isolation, Wake, woken_by};
 use broker_core::fetcher::{self, Fetch};
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart, Offset};
 use broker_core::pipeline::{self, Pipeline};
 use broker_core::replica::Proposal;
 use broker_core::time::Moment;
+use broker_core::transaction::{TopicPartition, TransactionalId};
 use bytes::Bytes;
 use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionId};
+use partition_log::Guard;
 
 use crate::message::{CallKey, ClientAnswer, ClientRequest, StreamKey};
 
@@ -21,6 +23,10 @@ pub(super) enum Errand {
     LeaderStart(BrokerId, PartitionId, LeaderEpoch),
     InSync(Vec<Proposal>),
     ProducerIds,
+    /// For a request that will write with this guard.
+    Verify(Place, Guard),
+    /// For the post of this leadership.
+    Mark((PartitionId, LeaderEpoch), TransactionalId, TopicPartition),
 }
 
 /// Something to be done to a followed partition's log.
@@ -87,8 +93,8 @@ pub(super) enum Waiting {
     Follower(CallKey, BrokerId, Option<BrokerEpoch>, Vec<(PartitionId, Fetch)>),
 }
 
-/// What a consumer wants: a partition, from where, and the leader epoch that it knows.
-pub(super) type Consume = (PartitionId, Offset, Option<LeaderEpoch>);
+/// What a consumer wants: a partition, from where, the leader epoch that it knows, and how far.
+pub(super) type Consume = (PartitionId, Offset, Option<LeaderEpoch>, Isolation);
 
 impl Parked {
     /// Whether it came on this connection.

@@ -6,10 +6,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use broker_core::coordinator::Unanswered;
 use broker_core::group::{
     Client, Generation, Heartbeat, Join, JoinAbilities, Joined, Leave, MemberId, NotJoined, Protocol,
-    Refusal, Reply, Request, Stability, Sync, Unanswered,
+    Refusal, Reply, Request, Stability, Sync,
 };
+use broker_core::shard::Unwritten;
 use bytes::Bytes;
 use metadata::ids::{BrokerId, PartitionId};
 
@@ -360,7 +362,7 @@ impl Member {
         };
         let Some(why) = refused else { return };
         match why {
-            Refusal::WriteElsewhere | Refusal::WriteUnavailable => self.coordinator = None,
+            Refusal::Unwritten(Unwritten::Elsewhere | Unwritten::Unavailable) => self.coordinator = None,
             Refusal::UnknownMember | Refusal::FencedInstance => {
                 self.member = MemberId::default();
                 self.rejoin();

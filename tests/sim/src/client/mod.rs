@@ -3,26 +3,55 @@
 //! A client here is the careful one of the promise: it retries in order, gives up only after a long time, and never
 //! counts as acknowledged what was not.
 
+mod auditor;
+mod errands;
 mod member;
 mod producer;
 mod reader;
+mod transactor;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use metadata::ids::{BrokerId, MetadataOffset, PartitionId};
 
+pub use self::auditor::Auditor;
 pub use self::member::{Habits, Member};
 pub use self::producer::{Kind, Producer, Sent};
 pub use self::reader::{Reader, Seen, records};
+pub use self::transactor::{Manners, Transactor};
 use crate::chance::Chance;
 use crate::message::{ClientAsk, ClientRequest, NodeId, Place, Purpose, StreamKey, Word};
-use crate::node::Output;
+use crate::node::{At, Input, Output, Process};
 
 /// How often metadata is asked for again.
 const REFRESH: Duration = Duration::from_millis(700);
 /// After an error.
 const REFRESH_SOON: Duration = Duration::from_millis(60);
+
+/// A client of transactions.
+pub enum Party {
+    /// It writes them.
+    Writer(Box<Transactor>),
+    /// It reads what is committed.
+    Reader(Box<Auditor>),
+}
+
+impl Process for Party {
+    fn take(&mut self, at: At, input: Input) -> Vec<Output> {
+        match self {
+            Self::Writer(writer) => writer.take(at, input),
+            Self::Reader(reader) => reader.take(at, input),
+        }
+    }
+
+    fn next_tick(&self) -> Option<Duration> {
+        match self {
+            Self::Writer(writer) => writer.next_tick(),
+            Self::Reader(reader) => reader.next_tick(),
+        }
+    }
+}
 
 /// Connections to brokers, and what is known of leaders.
 struct Links {
@@ -34,6 +63,8 @@ struct Links {
     places: BTreeMap<PartitionId, Place>,
     known_upto: MetadataOffset,
     refresh_at: Duration,
+    /// Which topics it asks for.
+    locate: ClientAsk,
 }
 
 impl Links {
@@ -48,6 +79,7 @@ impl Links {
             places,
             known_upto: MetadataOffset(0),
             refresh_at: Duration::ZERO,
+            locate: ClientAsk::Locate,
         }
     }
 
@@ -108,7 +140,7 @@ impl Links {
         let broker = self.any_broker();
         match self.to(broker, out) {
             Some(key) => {
-                self.send(key, ClientAsk::Locate, out);
+                self.send(key, self.locate.clone(), out);
             }
             None => self.refresh_soon(now),
         }

@@ -267,6 +267,7 @@ impl Producer {
             let what = ClientAsk::Produce {
                 partition,
                 batch: batch.bytes.clone(),
+                writer: None,
             };
             let number = self.links.send(key, what, out);
             batch.asked = Some(number);

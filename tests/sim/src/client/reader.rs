@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use broker_core::fetch::Isolation;
 use broker_core::offsets::Offset;
 use bytes::Bytes;
 use metadata::ids::{BrokerId, PartitionId};
@@ -119,6 +120,7 @@ impl Reader {
                     partition,
                     offset,
                     leader_epoch,
+                    isolation: Isolation::ReadUncommitted,
                 },
                 out,
             );

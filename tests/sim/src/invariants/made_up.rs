@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker_core::offsets::Offset;
+use broker_core::transaction::Decision;
 use metadata::ids::{
     BrokerEpoch, BrokerId, ControllerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset,
     PartitionEpoch, PartitionId, PartitionIndex, Term, TopicId,
@@ -14,7 +15,10 @@ use metadata::record::{BrokerRegistered, LeaderRecovery, PartitionCreated, Recor
 use metadata::uuid::Uuid;
 
 use super::all;
-use crate::fact::{Fact, Grant, Incarnation, KeyedBatch, KeyedRecord, OffsetKey, StoredBatch};
+use crate::fact::{
+    Fact, Grant, Incarnation, KeyedBatch, KeyedRecord, OffsetKey, StoredBatch, TransactionName,
+    TransactionPart,
+};
 
 const TOPIC: TopicId = TopicId(Uuid(500));
 const PARTITION: PartitionId = PartitionId {
@@ -654,5 +658,81 @@ fn a_compacted_log_that_says_something_else_than_was_written_is_rejected() {
         rejected_by(&[written, kept(keyed(&[new, tombstone]))]),
         name,
         "a producer's last batch"
+    );
+}
+
+const FIRST: TransactionName = TransactionName {
+    client: 300,
+    number: 1,
+};
+
+fn commit_asked() -> Fact {
+    let parts = vec![
+        TransactionPart::Record(0),
+        TransactionPart::Record(1),
+        TransactionPart::Offset,
+    ];
+    Fact::CommitAsked { name: FIRST, parts }
+}
+
+fn record_read(partition: i32) -> Fact {
+    let (reader, name) = (400, FIRST);
+    Fact::RecordRead {
+        reader,
+        name,
+        partition,
+    }
+}
+
+fn offset_read(name: Option<TransactionName>) -> Fact {
+    let (reader, writer) = (400, 300);
+    Fact::OffsetRead { reader, writer, name }
+}
+
+fn ended(decision: Decision) -> Fact {
+    Fact::TransactionEnded {
+        name: FIRST,
+        decision,
+    }
+}
+
+#[test]
+fn a_read_of_what_nobody_has_committed_is_rejected() {
+    let name = ["no aborted read"];
+    assert_eq!(rejected_by(&[commit_asked(), record_read(0)]), [""; 0]);
+    assert_eq!(rejected_by(&[record_read(0)]), name, "it is open");
+    assert_eq!(rejected_by(&[ended(Decision::Abort), record_read(0)]), name);
+    assert_eq!(
+        rejected_by(&[ended(Decision::Abort), offset_read(Some(FIRST))]),
+        name
+    );
+}
+
+#[test]
+fn a_transaction_that_counts_in_part_is_rejected() {
+    let name = ["atomic across partitions"];
+    let in_the_end = |seen: &[Fact]| {
+        rejected_by(&[&[commit_asked()], seen, &[Fact::ReadToTheEnd { reader: 400 }]].concat())
+    };
+    assert_eq!(in_the_end(&[]), [""; 0], "its outcome was never told");
+    assert_eq!(
+        in_the_end(&[record_read(0), record_read(1), offset_read(Some(FIRST))]),
+        [""; 0]
+    );
+    assert_eq!(in_the_end(&[ended(Decision::Commit)]), name, "all of it is lost");
+    assert_eq!(
+        in_the_end(&[record_read(0), offset_read(Some(FIRST))]),
+        name,
+        "a partition lacks it"
+    );
+    assert_eq!(
+        in_the_end(&[record_read(0), record_read(1), offset_read(None)]),
+        name,
+        "its offset is lost"
+    );
+    assert_eq!(
+        rejected_by(&[commit_asked(), record_read(0), record_read(0)]),
+        name,
+        "it is doubled"
     );
 }

@@ -4,6 +4,7 @@ mod acknowledged_below_leader;
 mod active_knows_the_log;
 mod answers_in_order;
 mod applied_by_every_lane;
+mod atomic_across_partitions;
 mod committed_is_readable;
 mod committed_prefix_agrees;
 mod epochs_never_back;
@@ -17,6 +18,7 @@ mod leader_after_healing;
 mod members_are_replicas;
 mod min_in_sync_kept;
 mod newest_is_kept;
+mod no_aborted_read;
 mod no_alarm;
 mod offline_not_in_sync;
 mod offsets_never_back;
@@ -65,5 +67,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<full_is_not_broken::FullIsNotBroken>::default(),
         Box::<producers_go_on::ProducersGoOn>::default(),
         Box::<newest_is_kept::NewestIsKept>::default(),
+        Box::<no_aborted_read::NoAbortedRead>::default(),
+        Box::<atomic_across_partitions::AtomicAcrossPartitions>::default(),
     ]
 }

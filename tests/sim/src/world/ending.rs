@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::group::OFFSETS;
 use broker_core::offsets::Offset;
 use controller_core::driver::event::Entry;
 use metadata::batch::MetadataBatch;
@@ -64,6 +63,7 @@ impl World {
             .producers
             .keys()
             .chain(self.members.keys())
+            .chain(self.parties.keys())
             .copied()
             .collect();
         for id in ids {
@@ -117,7 +117,7 @@ impl World {
         if let Some(id) = self.rotten.first() {
             return Some(format!("the disk of broker {id} is damaged"));
         }
-        let mut places = (0..self.plan.topics.len()).chain(setup::offsets_place(&self.plan));
+        let mut places = 0..setup::topics(&self.plan).len();
         if let Some(place) = places.find(|place| !self.topics_created.contains(place)) {
             return Some(format!("topic {place} is not created"));
         }
@@ -148,7 +148,12 @@ impl World {
                 }
             }
         }
-        if let Some(behind) = self.reader_behind(image).or_else(|| self.group_behind()) {
+        self.client_behind(image)
+    }
+
+    fn client_behind(&self, image: &Image) -> Option<String> {
+        let behind = self.reader_behind(image).or_else(|| self.group_behind());
+        if let Some(behind) = behind.or_else(|| self.party_behind(image)) {
             return Some(behind);
         }
         let open = self
@@ -238,6 +243,7 @@ impl World {
             image,
             replayed,
         });
+        self.finish_parties();
         let processes = self.brokers.values().filter_map(|slot| slot.process.as_ref());
         let kept =
             processes.flat_map(|process| process.hosted().filter_map(|(id, ..)| process.what_is_kept(id)));
@@ -336,7 +342,11 @@ impl World {
 
     /// The partitions that clients read and write.
     fn live_partitions(&self) -> Vec<PartitionId> {
-        let topics = self.newest.topics.values().filter(|topic| topic.name != OFFSETS);
+        let topics = self
+            .newest
+            .topics
+            .values()
+            .filter(|topic| setup::is_plain(&topic.name));
         let partitions = topics.flat_map(|topic| {
             let topic_id = topic.id;
             topic.partitions.keys().map(move |index| PartitionId {

@@ -465,6 +465,10 @@ impl World {
     pub(super) fn notice(&mut self, fact: &Fact) {
         let image = match fact {
             Fact::Committed { image, .. } => image,
+            Fact::Appended { .. } => {
+                self.appended_at = self.now;
+                return;
+            }
             Fact::Keyed { partition, .. } => {
                 self.compacted.insert(*partition);
                 return;

@@ -11,6 +11,7 @@ mod outputs;
 mod reassigning;
 mod rot;
 mod stopping;
+mod transacting;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -24,7 +25,7 @@ use metadata::image::Image;
 use crate::agenda::Agenda;
 use crate::broker::Broker;
 use crate::chance::Chance;
-use crate::client::{Kind, Member, Producer, Reader};
+use crate::client::{Kind, Member, Party, Producer, Reader};
 use crate::controller::Controller;
 use crate::digest::Digest;
 use crate::invariants::{self, Invariant};
@@ -121,6 +122,9 @@ pub struct World {
     producers: BTreeMap<u32, Slot<Producer>>,
     readers: BTreeMap<u32, Slot<Reader>>,
     members: BTreeMap<u32, Slot<Member>>,
+    parties: BTreeMap<u32, Slot<Party>>,
+    /// When a log last grew.
+    appended_at: Duration,
     streams: Streams,
     calls: BTreeSet<CallKey>,
     settings: Settings,
@@ -180,6 +184,8 @@ impl World {
             producers: BTreeMap::new(),
             readers: BTreeMap::new(),
             members: BTreeMap::new(),
+            parties: BTreeMap::new(),
+            appended_at: Duration::ZERO,
             streams: Streams::default(),
             calls: BTreeSet::new(),
             settings: setup::controller_settings(&plan),
@@ -253,7 +259,12 @@ impl World {
             let member = Member::new(id, &format!("group-{group}"), brokers.clone(), habits, seed);
             self.members.insert(id, Slot::of(member));
         }
-        let others = self.readers.keys().chain(self.members.keys());
+        self.populate_parties(&brokers);
+        let others = self
+            .readers
+            .keys()
+            .chain(self.members.keys())
+            .chain(self.parties.keys());
         let clients: Vec<u32> = self.producers.keys().chain(others).copied().collect();
         for id in clients {
             let address = Address {
@@ -263,7 +274,7 @@ impl World {
             self.agenda.put(Duration::from_secs(1), Happening::Tick(address));
         }
         self.agenda.put(Duration::ZERO, Happening::QuorumRound);
-        for topic in (0..self.plan.topics.len()).chain(setup::offsets_place(&self.plan)) {
+        for topic in 0..setup::topics(&self.plan).len() {
             self.agenda
                 .put(Duration::from_millis(1200), Happening::CreateTopic(topic));
         }
@@ -404,6 +415,7 @@ impl World {
                 producer
                     .or_else(|| self.readers.get_mut(&id).map(|slot| &mut slot.tick_at))
                     .or_else(|| self.members.get_mut(&id).map(|slot| &mut slot.tick_at))
+                    .or_else(|| self.parties.get_mut(&id).map(|slot| &mut slot.tick_at))
             }
         };
         if let Some(tick_at) = tick_at
@@ -582,6 +594,9 @@ impl World {
             NodeId::Client(id) if self.members.contains_key(&id) => {
                 take(self.members.get_mut(&id), to.boot, now, input)
             }
+            NodeId::Client(id) if self.parties.contains_key(&id) => {
+                take(self.parties.get_mut(&id), to.boot, now, input)
+            }
             NodeId::Client(id) => take(self.readers.get_mut(&id), to.boot, now, input),
         };
         match taken {
@@ -597,7 +612,7 @@ impl World {
         let (paused_until, stalled) = match to.node {
             NodeId::Controller(id) => resumed(self.controllers.get_mut(&id), to.boot, self.now),
             NodeId::Broker(id) => resumed(self.brokers.get_mut(&id), to.boot, self.now),
-            NodeId::Client(_) => return,
+            NodeId::Client(id) => resumed(self.parties.get_mut(&id), to.boot, self.now),
         };
         if self.now < paused_until {
             return self.agenda.put(paused_until, Happening::Resume(to));
@@ -617,6 +632,9 @@ impl World {
             }
             NodeId::Client(id) if self.members.contains_key(&id) => {
                 step(self.members.get_mut(&id), at, input)
+            }
+            NodeId::Client(id) if self.parties.contains_key(&id) => {
+                step(self.parties.get_mut(&id), at, input)
             }
             NodeId::Client(id) => step(self.readers.get_mut(&id), at, input),
         };

@@ -8,7 +8,7 @@ use crate::group::names::{InstanceId, MemberId, ReplyId};
 use crate::group::refusal::Refusal;
 use crate::group::reply::{Joined, Reply};
 use crate::group::request::{Join, Protocol};
-use crate::group::timers::Timer;
+use crate::group::work::Timer;
 use crate::group::work::{Then, Work};
 
 /// How long a newcomer waits for its first generation. It has no session yet that would tell that it has gone.

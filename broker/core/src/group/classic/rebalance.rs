@@ -5,7 +5,7 @@ use super::state::State;
 use crate::group::names::{MemberId, ReplyId};
 use crate::group::refusal::Refusal;
 use crate::group::reply::{Joined, Reply};
-use crate::group::timers::Timer;
+use crate::group::work::Timer;
 use crate::group::work::{Then, Work};
 
 impl Group {

@@ -10,7 +10,7 @@ use crate::group::names::{Generation, MemberId, ReplyId};
 use crate::group::refusal::Refusal;
 use crate::group::reply::{Reply, Synced};
 use crate::group::request::{Heartbeat, Sync};
-use crate::group::timers::Timer;
+use crate::group::work::Timer;
 use crate::group::work::{Then, Work};
 
 impl Group {

@@ -8,9 +8,10 @@ use metadata::ids::TopicId;
 
 use crate::group::{
     Client, Commit, CommittedOffset, Described, Effect, Event, Expired, Fetch, FetchTopic, Generation,
-    Heartbeat, Join, JoinAbilities, Joined, Leave, NotJoined, Outcome, Protocol, Record, Refusal, Reply,
-    ReplyId, Request, Settings, Shard, Stability, Stamp, Sync, WriteId,
+    Heartbeat, Join, JoinAbilities, Joined, Leave, NotJoined, Protocol, Record, Refusal, Reply, Request,
+    Settings, Shard, Stability, Sync,
 };
+use crate::shard::{Outcome, ReplyId, Stamp, WriteId};
 use crate::time::Moment;
 
 pub const GROUP: &str = "g";
@@ -89,7 +90,7 @@ impl Bench {
     fn step(&mut self, event: Event) {
         for effect in self.shard.step(event, self.stamp()) {
             match effect {
-                Effect::Append { write, records } => self.pending.push((write, records)),
+                Effect::Append { write, records, .. } => self.pending.push((write, records)),
                 Effect::Expired(expired) => self.expired.push(expired),
                 Effect::Reply { to, reply } => {
                     assert!(

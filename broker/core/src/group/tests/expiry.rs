@@ -6,9 +6,9 @@ use bytes::{BufMut as _, Bytes};
 
 use super::bench::{Bench, GROUP, TOPIC, commit, join, settings, sync};
 use crate::group::{
-    Commit, Expired, Generation, GroupValue, Join, Outcome, Protocol, Record, Refusal, Reply, Request,
-    Settings, TOMBSTONES_BYTES_MAX,
+    Commit, Expired, Generation, GroupValue, Join, Protocol, Record, Refusal, Reply, Request, Settings,
 };
+use crate::shard::{Outcome, TOMBSTONES_BYTES_MAX, Unwritten};
 
 fn bench() -> Bench {
     Bench::new(Settings {
@@ -222,7 +222,7 @@ fn a_commit_that_is_being_written_is_not_overtaken() {
 fn what_could_not_be_written_away_stays_until_the_next_look() {
     let mut bench = with_offsets(1);
     bench.pass(100);
-    bench.outcome(0, Outcome::Refused(Refusal::WriteUnavailable));
+    bench.outcome(0, Outcome::Refused(Unwritten::Unavailable));
 
     assert_eq!(after(&mut bench, 9), Some(7));
     assert_eq!(after(&mut bench, 1), None);
@@ -289,12 +289,12 @@ fn a_deletion_of_which_a_part_is_refused_is_refused() {
     let mut bench = with_offsets(5_000);
     let to = bench.ask(Request::Delete(GROUP.into()));
 
-    bench.outcome(0, Outcome::Refused(Refusal::WriteUnavailable));
+    bench.outcome(0, Outcome::Refused(Unwritten::Unavailable));
     bench.written();
 
     assert_eq!(
         bench.answer(to),
-        Some(&Reply::Delete(Err(Refusal::WriteUnavailable)))
+        Some(&Reply::Delete(Err(Refusal::Unwritten(Unwritten::Unavailable))))
     );
     assert_eq!((bench.fetched(0), bench.fetched(4_999)), (Some(7), None));
 }

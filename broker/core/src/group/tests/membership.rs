@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::bench::{Bench, OLD, join, protocol, settings, sync};
-use crate::group::{Generation, Outcome, Protocol, Refusal, Reply, Request, Settings};
+use crate::group::{Generation, Protocol, Refusal, Reply, Request, Settings};
+use crate::shard::{Outcome, Unwritten};
 
 #[test]
 fn the_first_member_is_told_its_id_waits_for_others_and_leads() {
@@ -71,11 +72,11 @@ fn an_assignment_that_cannot_be_written_is_made_again() {
     let generation = bench.joined(to).generation;
     let synced = bench.ask(Request::Sync(sync(&member, generation, &[])));
 
-    bench.outcome(0, Outcome::Refused(Refusal::WriteUnavailable));
+    bench.outcome(0, Outcome::Refused(Unwritten::Unavailable));
 
     assert_eq!(
         bench.answer(synced),
-        Some(&Reply::Sync(Err(Refusal::WriteUnavailable)))
+        Some(&Reply::Sync(Err(Refusal::Unwritten(Unwritten::Unavailable))))
     );
     assert_eq!(
         bench.beat(&member, generation.0),
@@ -314,9 +315,9 @@ fn a_group_that_cannot_be_written_has_nobody_in_it() {
         ..join("a", "")
     }));
 
-    bench.outcome(0, Outcome::Refused(Refusal::WriteUnavailable));
+    bench.outcome(0, Outcome::Refused(Unwritten::Unavailable));
 
-    assert_eq!(bench.not_joined(to).0, Refusal::WriteUnavailable);
+    assert_eq!(bench.not_joined(to).0, Refusal::Unwritten(Unwritten::Unavailable));
     assert_eq!(bench.shard.group_count(), 0);
 }
 

@@ -1,11 +1,11 @@
 //! Groups by hand: what is asked, what is written, what time does.
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
-mod bench;
+pub(crate) mod bench;
 mod compacted;
 mod expiry;
 mod membership;
 mod offsets;
-mod post;
+mod staged;
 mod statics;
 mod succession;

@@ -6,7 +6,8 @@ use metadata::ids::TopicId;
 use metadata::uuid::Uuid;
 
 use super::bench::{Bench, GROUP, commit, fetch, settings};
-use crate::group::{Commit, CommittedOffset, Fetch, Generation, Outcome, Refusal, Reply, Request, Stability};
+use crate::group::{Commit, CommittedOffset, Fetch, Generation, Refusal, Reply, Request, Stability};
+use crate::shard::{Outcome, Unwritten};
 
 #[test]
 fn an_offset_counts_when_it_is_committed() {
@@ -41,13 +42,13 @@ fn what_is_refused_never_counts_and_what_is_overdue_counts_once_it_is_committed(
     let refused = bench.ask(Request::Commit(commit(0, 1)));
     let overdue = bench.ask(Request::Commit(commit(1, 2)));
 
-    bench.outcome(0, Outcome::Refused(Refusal::WriteUnavailable));
+    bench.outcome(0, Outcome::Refused(Unwritten::Unavailable));
     bench.outcome(0, Outcome::Overdue);
 
     for to in [refused, overdue] {
         assert_eq!(
             bench.answer(to),
-            Some(&Reply::Commit(Err(Refusal::WriteUnavailable)))
+            Some(&Reply::Commit(Err(Refusal::Unwritten(Unwritten::Unavailable))))
         );
     }
     assert_eq!((bench.fetched(0), bench.fetched(1)), (None, None));

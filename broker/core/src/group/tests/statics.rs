@@ -1,7 +1,8 @@
 //! Static members: they keep their place while they are away, and take it over under a new id.
 
 use super::bench::{Bench, OLD, join, settings, sync};
-use crate::group::{Generation, Heartbeat, Join, JoinAbilities, Outcome, Refusal, Reply, Request};
+use crate::group::{Generation, Heartbeat, Join, JoinAbilities, Refusal, Reply, Request};
+use crate::shard::{Outcome, Unwritten};
 
 fn named(member: &str, abilities: JoinAbilities, unique: &str) -> Request {
     Request::Join(Join {
@@ -70,9 +71,9 @@ fn a_takeover_that_cannot_be_written_leaves_the_old_one_in_place() {
     let old = stable(&mut bench);
 
     let to = bench.ask(named("", super::bench::NEW, "2"));
-    bench.outcome(0, Outcome::Refused(Refusal::WriteUnavailable));
+    bench.outcome(0, Outcome::Refused(Unwritten::Unavailable));
 
-    assert_eq!(bench.not_joined(to).0, Refusal::WriteUnavailable);
+    assert_eq!(bench.not_joined(to).0, Refusal::Unwritten(Unwritten::Unavailable));
     assert_eq!(bench.beat(&old, 1), Ok(()));
     assert_eq!(bench.described().unwrap().members[0].assignment, "all");
 }

@@ -1,4 +1,4 @@
-//! A coordinator's post: one partition of `__consumer_offsets` under one leadership, from the first look into its log
+//! A coordinator's post: one partition of an internal topic under one leadership, from the first look into its log
 //! until that leadership is over.
 //!
 //! ```text
@@ -13,20 +13,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex, TopicId};
+use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::image::Image;
 
-use super::names::{ReplyId, Stamp, WriteId};
-use super::place::OFFSETS;
-use super::refusal::Refusal;
-use super::request::Request;
-use super::shard::Shard;
-use super::work::{Effect, Event, Outcome};
+use super::kinds::{Effect, Request, Shard};
+use super::place::Kind;
 use crate::mutants::{self, Mutant};
 use crate::offsets::{LogFacts, Offset};
 use crate::produce::{ProduceRefusal, WaitOutcome};
 use crate::replica::{Serving, View};
+use crate::shard::{Outcome, ReplyId, Stamp, Unwritten, WriteId};
 use crate::time::Moment;
+use crate::transaction::{Marked, Version};
+use crate::{group, transaction};
 
 /// A pause of a coordinator's shell that is no accident of scheduling.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -34,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// Why a coordinator gives no answer (G-1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unanswered {
-    /// Another broker coordinates this group.
+    /// Another broker coordinates this.
     Elsewhere,
     /// The log is being read.
     Loading,
@@ -42,7 +41,7 @@ pub enum Unanswered {
     Broken,
 }
 
-/// One partition of `__consumer_offsets` that this broker leads.
+/// One partition of an internal topic that this broker leads.
 #[derive(Clone, Debug)]
 pub struct Post {
     under: LeaderEpoch,
@@ -58,7 +57,7 @@ enum Stage {
         gone: BTreeSet<TopicId>,
     },
     Broken,
-    Serving(Box<Shard>),
+    Serving(Shard),
 }
 
 impl Post {
@@ -78,9 +77,10 @@ impl Post {
         self.under
     }
 
-    /// Its log is read and committed, or cannot be read. What was committed for topics that are no more is forgotten first.
+    /// Its log is read and committed, or cannot be read. First of all, what was committed for topics that are no more is
+    /// forgotten, and transactions that were decided are finished.
     #[must_use]
-    pub fn loaded(&mut self, shard: Option<Box<Shard>>, at: Stamp) -> Vec<Effect> {
+    pub fn loaded(&mut self, shard: Option<Shard>, at: Stamp) -> Vec<Effect> {
         let Stage::Loading { image, gone } = &self.stage else {
             return Vec::new();
         };
@@ -88,50 +88,90 @@ impl Post {
             self.stage = Stage::Broken;
             return Vec::new();
         };
-        shard.identify_topics(image);
-        shard.begin(at);
-        let is_gone = |topic: &TopicId| gone.contains(topic) || !image.topics.contains_key(topic);
-        let gone: BTreeSet<TopicId> = shard.topics().into_iter().filter(is_gone).collect();
+        let effects = match &mut shard {
+            Shard::Groups(shard) => {
+                shard.identify_topics(image);
+                shard.begin(at);
+                let is_gone = |topic: &TopicId| gone.contains(topic) || !image.topics.contains_key(topic);
+                let gone = shard.topics().into_iter().filter(is_gone).collect();
+                of(shard.step(group::Event::TopicsDeleted(gone), at))
+            }
+            Shard::Transactions(shard) => {
+                shard.supply(Version::finalized(image), || None);
+                of(shard.begin(self.under, at))
+            }
+        };
         self.stage = Stage::Serving(shard);
-        if gone.is_empty() {
-            return Vec::new();
+        effects
+    }
+
+    /// Before it is asked, and before a tick: see [`transaction::Shard::supply`].
+    pub fn supply(&mut self, image: &Image, new_id: impl FnOnce() -> Option<ProducerId>) {
+        if let Some(Shard::Transactions(shard)) = self.shard() {
+            shard.supply(Version::finalized(image), new_id);
         }
-        self.topics_deleted(&gone, at)
     }
 
     /// A client asks.
     ///
     /// # Errors
-    /// When it does not serve.
+    /// When it does not serve, or not that.
     pub fn asked(&mut self, to: ReplyId, request: Request, at: Stamp) -> Result<Vec<Effect>, Unanswered> {
-        match &mut self.stage {
-            Stage::Serving(shard) => Ok(shard.step(Event::Asked(to, request), at)),
-            Stage::Loading { .. } => Err(Unanswered::Loading),
-            Stage::Broken => Err(Unanswered::Broken),
+        match (&mut self.stage, request) {
+            (Stage::Serving(Shard::Groups(shard)), Request::Group(request)) => {
+                Ok(of(shard.step(group::Event::Asked(to, request), at)))
+            }
+            (Stage::Serving(Shard::Transactions(shard)), Request::Transaction(request)) => {
+                Ok(of(shard.step(transaction::Event::Asked(to, request), at)))
+            }
+            (Stage::Serving(_), _) => Err(Unanswered::Elsewhere),
+            (Stage::Loading { .. }, _) => Err(Unanswered::Loading),
+            (Stage::Broken, _) => Err(Unanswered::Broken),
         }
     }
 
     /// What became of a write of this leadership.
     #[must_use]
     pub fn written(&mut self, write: WriteId, outcome: Outcome, at: Stamp) -> Vec<Effect> {
-        self.step(Event::Written(write, outcome), at)
+        match self.shard() {
+            Some(Shard::Groups(shard)) => of(shard.step(group::Event::Written(write, outcome), at)),
+            Some(Shard::Transactions(shard)) => {
+                of(shard.step(transaction::Event::Written(write, outcome), at))
+            }
+            None => Vec::new(),
+        }
+    }
+
+    /// What became of markers that this leadership asked for.
+    #[must_use]
+    pub fn marked(&mut self, marked: Marked, at: Stamp) -> Vec<Effect> {
+        match self.shard() {
+            Some(Shard::Transactions(shard)) => of(shard.step(transaction::Event::Marked(marked), at)),
+            _ => Vec::new(),
+        }
     }
 
     /// These topics are no more.
     #[must_use]
     pub fn topics_deleted(&mut self, gone: &BTreeSet<TopicId>, at: Stamp) -> Vec<Effect> {
-        if let Stage::Loading { gone: held, .. } = &mut self.stage {
-            held.extend(gone);
+        match &mut self.stage {
+            Stage::Serving(Shard::Groups(shard)) => {
+                return of(shard.step(group::Event::TopicsDeleted(gone.clone()), at));
+            }
+            Stage::Loading { gone: held, .. } => held.extend(gone),
+            Stage::Serving(Shard::Transactions(_)) | Stage::Broken => {}
         }
-        self.step(Event::TopicsDeleted(gone.clone()), at)
+        Vec::new()
     }
 
     /// Time has passed, and nothing that came before waits.
     #[must_use]
     pub fn tick(&mut self, at: Stamp) -> Vec<Effect> {
-        match self.next_tick() {
-            Some(due) if due <= at.now => self.step(Event::Tick, at),
-            _ => Vec::new(),
+        let is_due = self.is_due(at.now);
+        match self.shard().filter(|_| is_due) {
+            Some(Shard::Groups(shard)) => of(shard.step(group::Event::Tick, at)),
+            Some(Shard::Transactions(shard)) => of(shard.step(transaction::Event::Tick, at)),
+            None => Vec::new(),
         }
     }
 
@@ -139,24 +179,35 @@ impl Post {
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
         match &self.stage {
-            Stage::Serving(shard) => shard.next_tick(),
+            Stage::Serving(Shard::Groups(shard)) => shard.next_tick(),
+            Stage::Serving(Shard::Transactions(shard)) => shard.next_tick(),
             Stage::Loading { .. } | Stage::Broken => None,
         }
     }
 
-    /// The shell did not run for so long: that time was nobody's silence.
+    /// Whether that is now.
+    #[must_use]
+    pub fn is_due(&self, now: Moment) -> bool {
+        self.next_tick().is_some_and(|due| due <= now)
+    }
+
+    /// The shell did not run for so long: that time was no member's silence.
     pub fn excuse(&mut self, pause: Duration) {
-        if let Stage::Serving(shard) = &mut self.stage {
+        if let Some(Shard::Groups(shard)) = self.shard() {
             shard.excuse(pause);
         }
     }
 
-    fn step(&mut self, event: Event, at: Stamp) -> Vec<Effect> {
+    fn shard(&mut self) -> Option<&mut Shard> {
         match &mut self.stage {
-            Stage::Serving(shard) => shard.step(event, at),
-            Stage::Loading { .. } | Stage::Broken => Vec::new(),
+            Stage::Serving(shard) => Some(shard),
+            Stage::Loading { .. } | Stage::Broken => None,
         }
     }
+}
+
+fn of(effects: Vec<impl Into<Effect>>) -> Vec<Effect> {
+    effects.into_iter().map(Into::into).collect()
 }
 
 /// How late a shell is that should have gone on at `expected`, if that is a pause to be excused.
@@ -217,10 +268,10 @@ pub fn outcome_of(wait: WaitOutcome) -> Outcome {
 
 /// Why nothing was appended (G-2).
 #[must_use]
-pub fn unappended(why: ProduceRefusal) -> Refusal {
+pub fn unappended(why: ProduceRefusal) -> Unwritten {
     match why {
-        ProduceRefusal::NotEnoughReplicas { .. } => Refusal::WriteUnavailable,
-        ProduceRefusal::NotLeader { .. } | ProduceRefusal::LogOffline => Refusal::WriteElsewhere,
+        ProduceRefusal::NotEnoughReplicas { .. } => Unwritten::Unavailable,
+        ProduceRefusal::NotLeader { .. } | ProduceRefusal::LogOffline => Unwritten::Elsewhere,
     }
 }
 
@@ -228,14 +279,14 @@ pub fn unappended(why: ProduceRefusal) -> Refusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PostChange {
     /// It does not lead the partition any longer, or under another epoch.
-    Leave(PartitionIndex),
+    Leave(PartitionId),
     /// It leads from now on.
-    Lead(PartitionId, LeaderEpoch),
+    Lead(Kind, PartitionId, LeaderEpoch),
 }
 
 /// The posts that this broker has taken up.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Posts(BTreeMap<PartitionIndex, (PartitionId, LeaderEpoch)>);
+pub struct Posts(BTreeMap<PartitionId, (Kind, LeaderEpoch)>);
 
 impl Posts {
     /// What the image changes, in order. `leads` says whether the storage has taken up a leadership: one that is behind
@@ -248,29 +299,32 @@ impl Posts {
         mut leads: impl FnMut(PartitionId, LeaderEpoch) -> bool,
     ) -> Vec<PostChange> {
         let mut now = BTreeMap::new();
-        if let Some(topic) = image.topic_named(OFFSETS) {
+        for (kind, topic) in Kind::ALL
+            .into_iter()
+            .filter_map(|kind| Some((kind, image.topic_named(kind.topic())?)))
+        {
             for (index, partition) in &topic.partitions {
                 if partition.leader == Some(me) {
                     let id = PartitionId {
                         topic: topic.id,
                         index: *index,
                     };
-                    now.insert(*index, (id, partition.leader_epoch));
+                    now.insert(id, (kind, partition.leader_epoch));
                 }
             }
         }
         let mut changes = Vec::new();
-        self.0.retain(|index, held| {
-            let stays = now.get(index) == Some(held);
+        self.0.retain(|id, held| {
+            let stays = now.get(id) == Some(held);
             if !stays {
-                changes.push(PostChange::Leave(*index));
+                changes.push(PostChange::Leave(*id));
             }
             stays
         });
-        for (index, (id, epoch)) in now {
-            if !self.0.contains_key(&index) && leads(id, epoch) {
-                self.0.insert(index, (id, epoch));
-                changes.push(PostChange::Lead(id, epoch));
+        for (id, (kind, epoch)) in now {
+            if !self.0.contains_key(&id) && leads(id, epoch) {
+                self.0.insert(id, (kind, epoch));
+                changes.push(PostChange::Lead(kind, id, epoch));
             }
         }
         changes

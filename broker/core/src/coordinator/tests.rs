@@ -8,13 +8,15 @@ use metadata::image::{Image, Partition};
 use metadata::record::{PartitionCreated, Record as MetadataRecord};
 use metadata::uuid::Uuid;
 
-use super::bench::{Bench, commit, fetch, settings};
-use crate::group::{
-    Committed, Effect, OFFSETS, Post, PostChange, Posts, Reply, ReplyId, Request, Shard, Stability, Stamp,
-    Unanswered, committed, load_end,
+use super::{
+    Committed, Effect, Kind, OFFSETS, Post, PostChange, Posts, Reply, Request, Shard, Unanswered, committed,
+    load_end,
 };
+use crate::group::tests::bench::{Bench, commit, fetch, settings};
+use crate::group::{self, Stability};
 use crate::offsets::Offset;
 use crate::replica::{Serving, View};
+use crate::shard::{ReplyId, Stamp};
 use crate::testing::{TOPIC, cluster, log, partition_state, replay, with_orders};
 
 const PARTITION: PartitionId = PartitionId {
@@ -23,18 +25,18 @@ const PARTITION: PartitionId = PartitionId {
 };
 
 fn fetches(post: &mut Post) -> Result<Vec<Effect>, Unanswered> {
-    let request = Request::Fetch(fetch(0, Stability::Any));
+    let request = Request::Group(group::Request::Fetch(fetch(0, Stability::Any)));
     post.asked(ReplyId(1), request, Stamp::default())
 }
 
 /// A shard in whose log an offset of this topic is.
-fn shard_with(topic: TopicId) -> Box<Shard> {
+fn shard_with(topic: TopicId) -> Shard {
     let mut bench = Bench::new(settings());
     let mut request = commit(0, 7);
     request.offsets[0].topic_id = Some(topic);
-    bench.ask(Request::Commit(request));
+    bench.ask(group::Request::Commit(request));
     bench.written();
-    Box::new(bench.successor().shard)
+    Shard::Groups(Box::new(bench.successor().shard))
 }
 
 #[test]
@@ -43,15 +45,15 @@ fn a_post_that_is_being_loaded_knows_of_no_group() {
     assert_eq!(fetches(&mut post), Err(Unanswered::Loading));
 
     assert!(
-        post.loaded(Some(Box::new(Shard::new(settings()))), Stamp::default())
-            .is_empty()
+        post.loaded(
+            Some(Shard::Groups(Box::new(group::Shard::new(settings())))),
+            Stamp::default()
+        )
+        .is_empty()
     );
     assert!(matches!(
         fetches(&mut post).as_deref(),
-        Ok([Effect::Reply {
-            reply: Reply::Fetch(_),
-            ..
-        }])
+        Ok([Effect::Reply(_, Reply::Group(group::Reply::Fetch(_)))])
     ));
 }
 
@@ -83,10 +85,13 @@ fn an_offset_that_knows_its_topic_by_name_alone_goes_with_it() {
         let mut bench = Bench::new(settings());
         let mut request = commit(0, 7);
         request.offsets[0].topic = "orders".into();
-        bench.ask(Request::Commit(request));
+        bench.ask(group::Request::Commit(request));
         bench.written();
         let mut post = Post::new(LeaderEpoch(3), Arc::new(image));
-        let writes = post.loaded(Some(Box::new(bench.successor().shard)), Stamp::default());
+        let writes = post.loaded(
+            Some(Shard::Groups(Box::new(bench.successor().shard))),
+            Stamp::default(),
+        );
         (post, writes.len())
     };
     assert_eq!(load(cluster(1)).1, 1, "it had gone before");
@@ -141,8 +146,8 @@ fn posts_follow_the_leaderships_that_the_storage_has_taken_up() {
         replay(&mut image, [topic, created]);
         image
     };
-    let lead = |epoch| PostChange::Lead(PARTITION, LeaderEpoch(epoch));
-    let leave = PostChange::Leave(PartitionIndex(0));
+    let lead = |epoch| PostChange::Lead(Kind::Groups, PARTITION, LeaderEpoch(epoch));
+    let leave = PostChange::Leave(PARTITION);
     let mut posts = Posts::default();
     let mut follow = |image: &Image, is_ready: bool| posts.follow(image, BrokerId(1), |_, _| is_ready);
     assert!(follow(&led(1, 4), false).is_empty());

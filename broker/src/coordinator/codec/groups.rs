@@ -1,6 +1,4 @@
-//! Records of groups in Kafka's formats, in the versions that Kafka 4.4 writes.
-//!
-//! Must not: decide what is written.
+//! The records of `__consumer_offsets`.
 
 use broker_core::group::{Generation, GroupValue, MemberValue, OffsetValue, Record};
 use bytes::Bytes;

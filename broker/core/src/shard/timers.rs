@@ -3,30 +3,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::names::{GroupId, MemberId};
 use crate::time::Moment;
 
-/// What a timer is for. There is one of each at most.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Timer {
-    /// A member, or an id that was handed out, was silent for too long.
-    Session(GroupId, MemberId),
-    /// Members had their time to join.
-    Join(GroupId),
-    /// Members had their time to ask for their assignment.
-    Sync(GroupId),
-    /// It is time to look for offsets and groups that have expired.
-    Expiry,
-}
-
-/// All timers of a shard.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Timers {
+/// All timers of a shard, one for each purpose at most.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Timers<Timer> {
     by_moment: BTreeSet<(Moment, Timer)>,
     by_timer: BTreeMap<Timer, Moment>,
 }
 
-impl Timers {
+impl<Timer> Default for Timers<Timer> {
+    fn default() -> Self {
+        Self {
+            by_moment: BTreeSet::new(),
+            by_timer: BTreeMap::new(),
+        }
+    }
+}
+
+impl<Timer: Clone + Ord> Timers<Timer> {
     /// Sets a timer, or sets it anew.
     pub fn set(&mut self, timer: Timer, at: Moment) {
         if let Some(before) = self.by_timer.insert(timer.clone(), at) {

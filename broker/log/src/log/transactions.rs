@@ -1,0 +1,62 @@
+//! What a log tells of its producers and their transactions, and the guards that it gives them.
+//!
+//! Must not: write. Records and markers are appended like everything else.
+
+use host::WallMs;
+
+use super::Log;
+use crate::producers::{Entrant, Guarded, Producer};
+use crate::types::{CoordinatorEpoch, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+
+/// A producer as a log remembers it (D-3).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ActiveProducer {
+    /// Who.
+    pub id: ProducerId,
+    /// Its newest epoch.
+    pub epoch: ProducerEpoch,
+    /// Of its last record in that epoch.
+    pub last_sequence: Option<i32>,
+    /// The largest time of its last batch or marker.
+    pub last_timestamp: i64,
+    /// Of its last marker.
+    pub coordinator_epoch: Option<CoordinatorEpoch>,
+    /// First record of the transaction that is open.
+    pub open_from: Option<Offset>,
+}
+
+impl ActiveProducer {
+    fn of((id, producer): (ProducerId, &Producer)) -> ActiveProducer {
+        ActiveProducer {
+            id,
+            epoch: producer.epoch,
+            last_sequence: producer.batches.back().map(|batch| batch.last_sequence),
+            last_timestamp: producer.last_timestamp,
+            coordinator_epoch: producer.coordinator_epoch,
+            open_from: producer.open_from,
+        }
+    }
+}
+
+impl Log {
+    /// The guard with which a producer's records are appended under this leadership (T-20). It is taken before a coordinator
+    /// is asked.
+    pub fn guard(&mut self, entrant: Entrant, under: LeaderEpoch, now: WallMs) -> Guarded {
+        self.guards.give(&self.producers, entrant, under, now)
+    }
+
+    /// All producers that are remembered.
+    pub fn active_producers(&self) -> impl Iterator<Item = ActiveProducer> {
+        self.producers.iter().map(ActiveProducer::of)
+    }
+
+    /// Those with an open transaction, the one that holds readers up first.
+    pub fn open_transactions(&self) -> impl Iterator<Item = ActiveProducer> {
+        self.producers.with_open_transaction().map(ActiveProducer::of)
+    }
+
+    /// How many producers are remembered.
+    pub fn producer_count(&self) -> usize {
+        self.producers.len()
+    }
+}

@@ -1,0 +1,130 @@
+//! From the writes of a post to batches: a write is in the log with all of its records or with none, and in its turn.
+//!
+//! Must not: append.
+
+use broker_core::coordinator::{Entry, Record};
+use broker_core::shard::{TOMBSTONES_BYTES_MAX, WriteId};
+use bytes::Bytes;
+use partition_log::InTransaction;
+use wire::EncodeError;
+use wire::batch::{Batch, BatchBuilder, ProducerState};
+use wire::codec::Codec;
+
+use super::codec;
+use crate::seam;
+
+/// Records are sent off in batches of about this size, well below what a log takes.
+const BATCH_BYTES: usize = 256 << 10;
+
+/// A batch of whole writes.
+pub struct Built {
+    pub batch: Batch,
+    pub transaction: Option<InTransaction>,
+    pub writes: Vec<WriteId>,
+}
+
+/// Collects the writes of one post.
+pub struct Batches {
+    codec: Codec,
+    wall_ms: i64,
+    /// What further records may join.
+    open: Option<(BatchBuilder, Vec<WriteId>)>,
+    done: Vec<Built>,
+}
+
+type Encoded = Vec<(Bytes, Option<Bytes>)>;
+
+impl Batches {
+    pub fn new(codec: Codec, wall_ms: i64) -> Batches {
+        Batches {
+            codec,
+            wall_ms,
+            open: None,
+            done: Vec::new(),
+        }
+    }
+
+    /// Takes the next write.
+    ///
+    /// # Errors
+    /// When a text is too long for its field. The write is left out then.
+    pub fn add(&mut self, write: WriteId, entry: &Entry) -> Result<(), EncodeError> {
+        let (batch, transaction) = match entry {
+            Entry::Records(records) => {
+                self.join(write, &encode(records)?);
+                return Ok(());
+            }
+            Entry::Staged(staging, records) => {
+                let producer = ProducerState {
+                    id: staging.producer.id.0,
+                    epoch: staging.producer.epoch,
+                    base_sequence: 0,
+                };
+                let mut builder = BatchBuilder::new(self.codec).producer(producer).transactional();
+                append(&mut builder, self.wall_ms, &encode(records)?);
+                (built(builder), staging.guard.map(seam::guarded))
+            }
+            Entry::Marker(marker) => {
+                let (batch, part) = seam::marker_to_log(*marker, self.wall_ms);
+                (batch, Some(part))
+            }
+        };
+        self.close();
+        self.done.push(Built {
+            batch,
+            transaction,
+            writes: vec![write],
+        });
+        Ok(())
+    }
+
+    pub fn finish(mut self) -> Vec<Built> {
+        self.close();
+        self.done
+    }
+
+    fn join(&mut self, write: WriteId, records: &Encoded) {
+        let sizes = records
+            .iter()
+            .map(|(key, value)| key.len() + value.as_ref().map_or(0, Bytes::len));
+        // Tombstones come by the thousand, in parts that must not grow together again.
+        let size_max = match records.iter().all(|(_, value)| value.is_none()) {
+            true => TOMBSTONES_BYTES_MAX,
+            false => BATCH_BYTES,
+        };
+        if self
+            .open
+            .as_ref()
+            .is_some_and(|(open, _)| size_max < open.body_size() + sizes.sum::<usize>())
+        {
+            self.close();
+        }
+        let (builder, writes) = self
+            .open
+            .get_or_insert_with(|| (BatchBuilder::new(self.codec), Vec::new()));
+        append(builder, self.wall_ms, records);
+        writes.push(write);
+    }
+
+    fn close(&mut self) {
+        self.done.extend(self.open.take().map(|(builder, writes)| Built {
+            batch: built(builder),
+            transaction: None,
+            writes,
+        }));
+    }
+}
+
+fn encode(records: &[Record]) -> Result<Encoded, EncodeError> {
+    records.iter().map(codec::encode).collect()
+}
+
+fn append(builder: &mut BatchBuilder, wall_ms: i64, records: &Encoded) {
+    for (key, value) in records {
+        builder.append(wall_ms, Some(key), value.as_deref(), &[]);
+    }
+}
+
+fn built(builder: BatchBuilder) -> Batch {
+    Batch::parse(&builder.build()).expect("a batch that was just built is whole")
+}

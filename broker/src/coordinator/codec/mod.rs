@@ -1,0 +1,46 @@
+//! The records of coordinators in Kafka's formats, in the versions that Kafka 4.4 writes.
+//!
+//! Must not: decide what is written.
+
+mod groups;
+mod transactions;
+
+use broker_core::coordinator::{Kind, Record};
+use bytes::Bytes;
+use wire::EncodeError;
+
+/// Bytes are no record of their kind, or one of a newer version.
+#[derive(Debug, thiserror::Error)]
+pub enum NoRecord {
+    /// They have another shape.
+    #[error(transparent)]
+    Shape(#[from] wire::DecodeError),
+    /// They name a state that there is not.
+    #[error("no transaction has state {0}")]
+    State(i8),
+}
+
+/// The key and the value of a record.
+///
+/// # Errors
+/// When a text is too long for its field.
+pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
+    match record {
+        Record::Group(record) => groups::encode(record),
+        Record::Transaction(record) => transactions::encode(record),
+    }
+}
+
+/// The record of a key and a value; nothing for kinds of keys that are not known here (T-36).
+///
+/// # Errors
+/// [`NoRecord`].
+pub fn decode(kind: Kind, key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, NoRecord> {
+    Ok(match kind {
+        Kind::Groups => groups::decode(key, value)?.map(Record::Group),
+        Kind::Transactions => match transactions::decode(key, value)? {
+            Some(record) => Some(Record::Transaction(record.map_err(NoRecord::State)?)),
+            None => None,
+        },
+    })
+}

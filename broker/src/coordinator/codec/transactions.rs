@@ -1,0 +1,168 @@
+//! The records of `__transaction_state`.
+
+use broker_core::transaction::{Producer, Record, State, Transaction, Version};
+use bytes::Bytes;
+use metadata::ids::ProducerId;
+use wire::internal::transaction_log::PartitionsSchema;
+use wire::internal::{self, RecordKey, TransactionLogKey, TransactionLogValue};
+use wire::{DecodeError, EncodeError};
+
+use crate::seam;
+
+/// "None", for ids and times.
+const NONE: i64 = -1;
+/// The state of an id that is about to be forgotten; it comes behind those that are kept.
+const DEAD: i8 = 6;
+
+pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
+    let key = TransactionLogKey {
+        transactional_id: record.id.as_str().to_owned(),
+    };
+    let value = record.value.as_ref().map(|value| {
+        // At level 0 too a client may speak version 2, and what it was told must not be lost for want of a field (T-32).
+        let has_tags = value.version != Version::Zero || value.previous_id.or(value.next_id).is_some();
+        internal::encode_value(
+            &to_wire(value),
+            i16::from(has_tags || record.level != Version::Zero),
+        )
+    });
+    Ok((internal::encode_key(&key)?, value.transpose()?))
+}
+
+/// Nothing for another kind of key; the number of a state that is not known in the place of its record.
+pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Result<Record, i8>>, DecodeError> {
+    if internal::kind_of(key) != Some(TransactionLogKey::KIND) {
+        return Ok(None);
+    }
+    let key: TransactionLogKey = internal::decode_key(key.clone())?;
+    let value = value
+        .map(internal::decode_value::<TransactionLogValue>)
+        .transpose()?;
+    let value = value.filter(|value| value.transaction_status != DEAD);
+    Ok(Some(value.map(from_wire).transpose().map(|value| Record {
+        id: key.transactional_id.into(),
+        value,
+        level: Version::Zero,
+    })))
+}
+
+fn to_wire(value: &Transaction) -> TransactionLogValue {
+    let topic = |(topic, partition_ids)| PartitionsSchema { topic, partition_ids };
+    let partitions = || seam::by_topic(&value.partitions).into_iter().map(topic).collect();
+    let status = (0..).zip(State::ALL).find(|(_, state)| *state == value.state);
+    TransactionLogValue {
+        producer_id: value.producer.id.0,
+        previous_producer_id: value.previous_id.map_or(NONE, |id| id.0),
+        next_producer_id: value.next_id.map_or(NONE, |id| id.0),
+        producer_epoch: value.producer.epoch,
+        transaction_timeout_ms: value.timeout_ms,
+        transaction_status: status.map_or(0, |(number, _)| number),
+        transaction_partitions: (value.state != State::Empty).then(partitions),
+        transaction_last_update_timestamp_ms: value.updated_ms,
+        transaction_start_timestamp_ms: value.started_ms.unwrap_or(NONE),
+        client_transaction_version: value.version.level().into(),
+        ..Default::default()
+    }
+}
+
+fn from_wire(value: TransactionLogValue) -> Result<Transaction, i8> {
+    let status = value.transaction_status;
+    let state = usize::try_from(status)
+        .ok()
+        .and_then(|place| State::ALL.get(place));
+    let given = |number: i64| Some(number).filter(|number| *number != NONE);
+    let topics = value.transaction_partitions.iter().flatten();
+    Ok(Transaction {
+        producer: Producer {
+            id: ProducerId(value.producer_id),
+            epoch: value.producer_epoch,
+        },
+        previous_id: given(value.previous_producer_id).map(ProducerId),
+        next_id: given(value.next_producer_id).map(ProducerId),
+        last_epoch: None,
+        timeout_ms: value.transaction_timeout_ms,
+        state: *state.ok_or(status)?,
+        partitions: topics
+            .flat_map(|topic| seam::of_topic(&topic.topic, &topic.partition_ids))
+            .collect(),
+        started_ms: given(value.transaction_start_timestamp_ms),
+        updated_ms: value.transaction_last_update_timestamp_ms,
+        version: Version::of(value.client_transaction_version),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+    use super::*;
+
+    fn record(change: impl FnOnce(&mut Transaction)) -> Record {
+        let mut value = Transaction {
+            producer: Producer {
+                id: ProducerId(7),
+                epoch: 3,
+            },
+            previous_id: None,
+            next_id: None,
+            last_epoch: None,
+            timeout_ms: 60_000,
+            state: State::Ongoing,
+            partitions: [("a".into(), 0), ("a".into(), 2), ("b".into(), 1)].into(),
+            started_ms: Some(5),
+            updated_ms: 6,
+            version: Version::Zero,
+        };
+        change(&mut value);
+        Record {
+            id: "x".into(),
+            value: Some(value),
+            level: Version::Zero,
+        }
+    }
+
+    /// The version in which it was written.
+    fn both_ways(record: &Record) -> u8 {
+        let (key, value) = encode(record).unwrap();
+        let read = decode(&key, value.clone()).unwrap().unwrap().unwrap();
+        assert_eq!((&read.id, &read.value), (&record.id, &record.value));
+        value.unwrap()[1]
+    }
+
+    #[test]
+    fn a_record_comes_back_whole_in_the_oldest_version_that_the_level_and_its_fields_allow() {
+        for state in &State::ALL[1..] {
+            assert_eq!(both_ways(&record(|value| value.state = *state)), 0);
+        }
+        assert_eq!(both_ways(&record(|value| value.next_id = Some(ProducerId(8)))), 1);
+        assert_eq!(
+            both_ways(&record(|value| value.previous_id = Some(ProducerId(0)))),
+            1
+        );
+        assert_eq!(both_ways(&record(|value| value.version = Version::Two)), 1);
+        let level = Version::One;
+        assert_eq!(
+            both_ways(&Record {
+                level,
+                ..record(|_| {})
+            }),
+            1
+        );
+    }
+
+    #[test]
+    fn a_dead_id_is_none_and_a_state_from_the_future_is_no_record() {
+        let (key, _) = encode(&record(|_| {})).unwrap();
+        let with_status = |transaction_status| {
+            let value = TransactionLogValue {
+                transaction_status,
+                ..Default::default()
+            };
+            decode(&key, Some(internal::encode_value(&value, 1).unwrap()))
+                .unwrap()
+                .unwrap()
+        };
+        assert_eq!(with_status(DEAD).unwrap().value, None);
+        assert_eq!(with_status(9), Err(9));
+        assert_eq!(decode(&Bytes::from_static(&[0, 5]), None).unwrap(), None);
+    }
+}

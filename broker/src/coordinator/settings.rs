@@ -1,0 +1,84 @@
+//! The keys that coordinators go by, and their internal topics as they are made when they are first needed (G-1, T-35).
+//!
+//! Must not: know who asks for them.
+
+use std::time::Duration;
+
+use broker_core::coordinator::{Kind, Settings};
+use broker_core::{group, transaction};
+use metadata::config::NodeConfig;
+use millrace_proto::v1;
+
+/// What shards are told.
+pub fn of_shards(config: &NodeConfig) -> Settings {
+    let size = |key: &str| usize::try_from(config.integer(key)).unwrap_or(0);
+    let groups = group::Settings {
+        initial_rebalance_delay: config.millis("group.initial.rebalance.delay.ms"),
+        session_timeout_ms_min: number(config, "group.min.session.timeout.ms"),
+        session_timeout_ms_max: number(config, "group.max.session.timeout.ms"),
+        members_max: size("group.max.size"),
+        offset_metadata_units_max: size("offset.metadata.max.bytes"),
+        offsets_retention: Duration::from_secs(
+            60 * config.integer("offsets.retention.minutes").unsigned_abs(),
+        ),
+        expiry_interval: config.millis("offsets.retention.check.interval.ms"),
+    };
+    let transactions = transaction::Settings {
+        timeout_ms_max: number(config, "transaction.max.timeout.ms"),
+        abort_interval: config.millis("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
+        id_expiration_ms: config.integer("transactional.id.expiration.ms"),
+        expiry_interval: config.millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
+        hold_max: config.millis("add.partitions.to.txn.retry.backoff.max.ms"),
+    };
+    Settings { groups, transactions }
+}
+
+/// How many bytes of a log are read at once.
+pub fn load_bytes(config: &NodeConfig, kind: Kind) -> u32 {
+    let key = match kind {
+        Kind::Groups => "offsets.load.buffer.size",
+        Kind::Transactions => "transaction.state.log.load.buffer.size",
+    };
+    u32::try_from(config.integer(key)).unwrap_or(u32::MAX)
+}
+
+/// How a coordinator's topic is to be made.
+pub fn internal_topic(config: &NodeConfig, kind: Kind) -> v1::NewTopic {
+    let given = |key: &str| config.integer(key).to_string();
+    let (partitions, replicas, own) = match kind {
+        Kind::Groups => (
+            "offsets.topic.num.partitions",
+            "offsets.topic.replication.factor",
+            vec![
+                ("compression.type", "producer".to_owned()),
+                ("segment.bytes", given("offsets.topic.segment.bytes")),
+            ],
+        ),
+        Kind::Transactions => (
+            "transaction.state.log.num.partitions",
+            "transaction.state.log.replication.factor",
+            vec![
+                ("compression.type", "uncompressed".to_owned()),
+                ("min.insync.replicas", given("transaction.state.log.min.isr")),
+                ("segment.bytes", given("transaction.state.log.segment.bytes")),
+                ("unclean.leader.election.enable", "false".to_owned()),
+            ],
+        ),
+    };
+    let entry = |(key, value): (&str, String)| v1::ConfigEntry {
+        key: key.to_owned(),
+        value: Some(value),
+    };
+    let configs = [("cleanup.policy", "compact".to_owned())].into_iter().chain(own);
+    v1::NewTopic {
+        name: kind.topic().to_owned(),
+        partitions: Some(number(config, partitions)),
+        replication_factor: Some(number(config, replicas)),
+        configs: configs.map(entry).collect(),
+        ..Default::default()
+    }
+}
+
+fn number(config: &NodeConfig, key: &str) -> i32 {
+    i32::try_from(config.integer(key)).unwrap_or(i32::MAX)
+}

@@ -1,0 +1,62 @@
+//! What the handlers of transactions share: rights, and the way to the coordinator.
+//!
+//! Must not: differ by API; what does is in the handler.
+
+use broker_core::transaction::{Answer, Producer, Request, TransactionalId};
+use metadata::access::{Operation, ResourceType};
+use metadata::ids::ProducerId;
+use wire::ErrorCode;
+
+use crate::errors;
+use crate::handlers::call::Call;
+use crate::transactions::verify;
+
+/// Asks the coordinator for a client that may do this with the id.
+///
+/// # Errors
+/// That he may not; the coordinator's code.
+pub async fn ask(
+    call: &Call,
+    operation: Operation,
+    id: &str,
+    request: impl FnOnce(TransactionalId) -> Request,
+) -> Result<Answer, ErrorCode> {
+    check_right(call, operation, id)?;
+    verify::ask_here(&call.node, &call.image, id.into(), request).await
+}
+
+/// Whether the client may do something with a transactional id.
+///
+/// # Errors
+/// That he may not.
+pub fn check_right(call: &Call, operation: Operation, id: &str) -> Result<(), ErrorCode> {
+    match call.may(operation, ResourceType::TransactionalId, id) {
+        true => Ok(()),
+        false => Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
+    }
+}
+
+/// A producer as requests name it.
+pub fn producer(id: i64, epoch: i16) -> Producer {
+    let id = ProducerId(id);
+    Producer { id, epoch }
+}
+
+/// The producer that an answer names.
+///
+/// # Errors
+/// It is another answer: a defect of ours.
+pub fn named(answer: Answer) -> Result<Producer, ErrorCode> {
+    match answer {
+        Answer::Producer(producer) => Ok(producer),
+        _ => Err(errors::CRASHED),
+    }
+}
+
+/// A code as a client knows it whose API has PRODUCER_FENCED from this version on (T-16).
+pub fn as_known(call: &Call, fenced_from: i16, code: ErrorCode) -> ErrorCode {
+    match code {
+        ErrorCode::PRODUCER_FENCED if call.version.0 < fenced_from => ErrorCode::INVALID_PRODUCER_EPOCH,
+        code => code,
+    }
+}

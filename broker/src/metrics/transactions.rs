@@ -1,0 +1,38 @@
+//! What is counted of transactions.
+
+use observe::{Counter, Metrics};
+
+/// The counts of the coordinator here, and of this broker as a leader.
+pub struct TransactionCounts {
+    /// Decisions to commit.
+    pub committed: Counter,
+    /// Decisions to abort.
+    pub aborted: Counter,
+    /// Transactions that were open for too long.
+    pub timed_out: Counter,
+    /// Partitions that a coordinator did not vouch for.
+    pub unverified: Counter,
+}
+
+impl TransactionCounts {
+    pub(super) fn new(metrics: &Metrics) -> TransactionCounts {
+        TransactionCounts {
+            committed: metrics.counter(
+                "millrace_transactions_committed_total",
+                "Transactions that this coordinator decided to commit.",
+            ),
+            aborted: metrics.counter(
+                "millrace_transactions_aborted_total",
+                "Transactions that it decided to abort.",
+            ),
+            timed_out: metrics.counter(
+                "millrace_transactions_timed_out_total",
+                "Transactions that it found open for longer than their timeout.",
+            ),
+            unverified: metrics.counter(
+                "kafka_server_addpartitionstotxnmanager_verificationfailurerate_total",
+                "First batches of a transaction that were refused because its coordinator did not vouch for the partition.",
+            ),
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! What one broker asks of another for a transaction, many at a time, in Kafka's requests.
+//!
+//! Must not: know a connection.
+
+use std::collections::HashMap;
+use std::ops::RangeInclusive;
+
+use broker_core::transaction::{Add, Adding, Decision, Marker, TopicPartition, TransactionalId};
+use wire::messages::add_partitions_to_txn::{
+    AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic,
+    AddPartitionsToTxnTransaction,
+};
+use wire::messages::write_txn_markers::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
+};
+use wire::{ApiKey, ErrorCode, Request};
+
+use crate::seam;
+
+/// The codes of an answer. A partition that is missing was not answered for.
+pub type Codes = HashMap<TopicPartition, ErrorCode>;
+
+/// Something that is answered with a code for each of its partitions.
+pub trait Question: Send + Sync + Sized + 'static {
+    /// What carries it.
+    type Request: Request<Response: Send> + Send + Sync;
+    /// The key of that.
+    const API: ApiKey;
+    /// The versions that can.
+    const VERSIONS: RangeInclusive<i16>;
+
+    /// One request for all of them.
+    fn request(all: &[Self]) -> Self::Request;
+
+    /// The answer to each, in their order.
+    fn answers(all: &[Self], response: <Self::Request as Request>::Response) -> Vec<Codes>;
+}
+
+/// Is this in the transaction, or can it be added (T-19)?
+pub struct Verification(pub TransactionalId, pub Add);
+
+impl Question for Verification {
+    type Request = AddPartitionsToTxnRequest;
+    const API: ApiKey = ApiKey::AddPartitionsToTxn;
+    const VERSIONS: RangeInclusive<i16> = 4..=5;
+
+    fn request(all: &[Self]) -> AddPartitionsToTxnRequest {
+        let topic = |(name, partitions)| AddPartitionsToTxnTopic { name, partitions };
+        let transaction = |Verification(id, add): &Self| AddPartitionsToTxnTransaction {
+            transactional_id: id.as_str().to_owned(),
+            producer_id: add.producer.id.0,
+            producer_epoch: add.producer.epoch,
+            verify_only: add.adding == Adding::VerifiesOnly,
+            topics: seam::by_topic(&add.partitions).into_iter().map(topic).collect(),
+        };
+        AddPartitionsToTxnRequest {
+            transactions: all.iter().map(transaction).collect(),
+            ..Default::default()
+        }
+    }
+
+    fn answers(all: &[Self], response: AddPartitionsToTxnResponse) -> Vec<Codes> {
+        let mut results = response.results_by_transaction.into_iter();
+        let answer = |Verification(id, add): &Self| {
+            if response.error_code.is_error() {
+                return add
+                    .partitions
+                    .iter()
+                    .map(|partition| (partition.clone(), response.error_code))
+                    .collect();
+            }
+            let mut codes = Codes::new();
+            let result = results
+                .next()
+                .filter(|result| result.transactional_id == id.as_str());
+            for topic in result.into_iter().flat_map(|result| result.topic_results) {
+                for partition in topic.results_by_partition {
+                    let key = (topic.name.as_str().into(), partition.partition_index);
+                    codes.insert(key, partition.partition_error_code);
+                }
+            }
+            codes
+        };
+        all.iter().map(answer).collect()
+    }
+}
+
+/// Write this marker into these partitions (T-28).
+pub struct Markers(pub Marker, pub Vec<TopicPartition>);
+
+impl Question for Markers {
+    type Request = WriteTxnMarkersRequest;
+    const API: ApiKey = ApiKey::WriteTxnMarkers;
+    const VERSIONS: RangeInclusive<i16> = 1..=2;
+
+    fn request(all: &[Self]) -> WriteTxnMarkersRequest {
+        let topic = |(name, partition_indexes)| WritableTxnMarkerTopic {
+            name,
+            partition_indexes,
+        };
+        let marker = |Markers(marker, partitions): &Self| WritableTxnMarker {
+            producer_id: marker.producer.id.0,
+            producer_epoch: marker.producer.epoch,
+            transaction_result: marker.decision == Decision::Commit,
+            topics: seam::by_topic(partitions).into_iter().map(topic).collect(),
+            coordinator_epoch: marker.coordinator_epoch.0,
+            transaction_version: marker.version.level(),
+        };
+        WriteTxnMarkersRequest {
+            markers: all.iter().map(marker).collect(),
+        }
+    }
+
+    fn answers(all: &[Self], response: WriteTxnMarkersResponse) -> Vec<Codes> {
+        let mut results = response.markers.into_iter();
+        let answer = |Markers(marker, _): &Self| {
+            let mut codes = Codes::new();
+            let result = results
+                .next()
+                .filter(|result| result.producer_id == marker.producer.id.0);
+            for topic in result.into_iter().flat_map(|result| result.topics) {
+                for partition in topic.partitions {
+                    codes.insert(
+                        (topic.name.as_str().into(), partition.partition_index),
+                        partition.error_code,
+                    );
+                }
+            }
+            codes
+        };
+        all.iter().map(answer).collect()
+    }
+}

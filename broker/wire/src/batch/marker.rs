@@ -1,0 +1,94 @@
+//! The control batch that ends a transaction in one partition.
+//!
+//! ```text
+//! key: version i16 = 0 | type i16 (0 abort, 1 commit)      value: version i16 = 0 | coordinator epoch i32
+//! ```
+
+use super::Batch;
+use super::builder::{BatchBuilder, ProducerState};
+use crate::codec::Codec;
+
+/// A control record has a key of 4 bytes and a value of 6; later versions may say more.
+const MARKER_BYTES_MAX: usize = 64 * 1024;
+
+/// What a marker says.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Marker {
+    /// Whose transaction ends.
+    pub producer_id: i64,
+    /// The producer's epoch, or the one after it.
+    pub producer_epoch: i16,
+    /// Whether it is committed, or else aborted.
+    pub commits: bool,
+    /// The leader epoch of the coordinator that decided it.
+    pub coordinator_epoch: i32,
+}
+
+impl Marker {
+    /// The marker that a batch is; nothing for records, for control records of another kind, and for a header that
+    /// compaction has left alone.
+    pub fn of(batch: &Batch) -> Option<Marker> {
+        if !batch.header.attributes.is_control() {
+            return None;
+        }
+        let body = batch.body(MARKER_BYTES_MAX).ok()?;
+        let record = batch.records(&body).next()?.ok()?;
+        let commits = match i16::from_be_bytes(*record.key?.get(2..)?.first_chunk()?) {
+            0 => false,
+            1 => true,
+            _ => return None,
+        };
+        Some(Marker {
+            producer_id: batch.header.producer_id,
+            producer_epoch: batch.header.producer_epoch,
+            commits,
+            coordinator_epoch: i32::from_be_bytes(*record.value?.get(2..)?.first_chunk()?),
+        })
+    }
+
+    /// Its batch, with this time in ms since 1970.
+    pub fn batch(self, timestamp: i64) -> Batch {
+        let producer = ProducerState {
+            id: self.producer_id,
+            epoch: self.producer_epoch,
+            base_sequence: -1,
+        };
+        let mut builder = BatchBuilder::new(Codec::None)
+            .producer(producer)
+            .transactional()
+            .control();
+        let mut value = [0; 6];
+        value[2..].copy_from_slice(&self.coordinator_epoch.to_be_bytes());
+        builder.append(
+            timestamp,
+            Some(&[0, 0, 0, u8::from(self.commits)]),
+            Some(&value),
+            &[],
+        );
+        Batch::parse(&builder.build()).expect("a batch that was just built is whole")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_marker_has_kafkas_bytes_and_comes_back() {
+        for commits in [false, true] {
+            let marker = Marker {
+                producer_id: 7,
+                producer_epoch: 3,
+                commits,
+                coordinator_epoch: 0x0102,
+            };
+            let batch = marker.batch(1_000);
+            assert_eq!((batch.header.attributes.0, batch.bytes.len()), (48, 78));
+            assert_eq!(
+                batch.bytes[66..],
+                [0, 0, 0, u8::from(commits), 12, 0, 0, 0, 0, 1, 2, 0]
+            );
+            assert_eq!(Marker::of(&batch), Some(marker));
+        }
+    }
+}

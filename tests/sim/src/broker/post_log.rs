@@ -1,0 +1,174 @@
+//! The log of a post: its writes as batches, and what they add up to when they are read again.
+//!
+//! Must not: append, or decide.
+
+use broker_core::coordinator::{self, Entry, Kind, Record, Settings, Shard};
+use broker_core::offsets::{LogEnd, LogFacts, LogStart};
+use broker_core::shard::WriteId;
+use broker_core::transaction::{Decision, Marker, Version};
+use bytes::Bytes;
+use metadata::ids::{PartitionId, PartitionIndex, ProducerId};
+use partition_log::{Epochs, FirstBatch, Guard, InTransaction, LogFault, ReadError};
+use wire::batch::{Batch, BatchBuilder, Batches, ProducerState};
+use wire::codec::Codec;
+
+use super::hosted::{Hosted, to_core, to_log};
+use super::posts::{Built, Loading};
+use super::{group_log, transaction_log};
+use crate::fact::OffsetKey;
+
+/// A decompressed batch of this simulation is far smaller.
+const BODY_BYTES_MAX: usize = 1 << 20;
+
+pub(super) fn epochs(version: Version) -> Epochs {
+    match version {
+        Version::Zero | Version::One => Epochs::Kept,
+        Version::Two => Epochs::Bumped,
+    }
+}
+
+pub(super) fn of_marker(marker: Marker, wall_ms: i64) -> (Batch, InTransaction) {
+    let written = wire::batch::Marker {
+        producer_id: marker.producer.id.0,
+        producer_epoch: marker.producer.epoch,
+        commits: marker.decision == Decision::Commit,
+        coordinator_epoch: marker.coordinator_epoch.0,
+    };
+    (
+        written.batch(wall_ms),
+        InTransaction::Marker(epochs(marker.version)),
+    )
+}
+
+/// Records that follow each other share a batch: a write is in the log with all of its records or with none.
+pub(super) fn batches(outgoing: &[(WriteId, Entry)], wall_ms: i64) -> Vec<Built> {
+    let is_plain = |(_, entry): &(WriteId, Entry)| matches!(entry, Entry::Records(_));
+    let runs = outgoing.chunk_by(|one, next| is_plain(one) && is_plain(next));
+    runs.map(|run| built(run, wall_ms)).collect()
+}
+
+fn built(run: &[(WriteId, Entry)], wall_ms: i64) -> Built {
+    let writes = run.iter().map(|(write, _)| *write).collect();
+    let (mut builder, mut transaction, mut offsets) = (BatchBuilder::new(Codec::None), None, Vec::new());
+    for (_, entry) in run {
+        let records = match entry {
+            Entry::Records(records) => records,
+            Entry::Staged(staging, records) => {
+                builder = builder.transactional().producer(ProducerState {
+                    id: staging.producer.id.0,
+                    epoch: staging.producer.epoch,
+                    base_sequence: 0,
+                });
+                transaction = staging.guard.map(|guard| InTransaction::Records(Guard(guard.0)));
+                records
+            }
+            Entry::Marker(marker) => {
+                let (batch, part) = of_marker(*marker, wall_ms);
+                let transaction = Some(part);
+                return Built {
+                    batch,
+                    transaction,
+                    writes,
+                    offsets,
+                };
+            }
+        };
+        for record in records {
+            let encoded = match record {
+                Record::Group(record) => group_log::encode(record),
+                Record::Transaction(record) => transaction_log::encode(record),
+            };
+            let (key, value) = encoded.expect("names here are short");
+            let place = i64::try_from(builder.count()).expect("few");
+            builder.append(wall_ms, Some(&key), value.as_deref(), &[]);
+            offsets.extend(committed_offset(record).map(|(of, commit)| (place, of, commit)));
+        }
+    }
+    let batch = Batch::parse(&builder.build()).expect("it was built here");
+    Built {
+        batch,
+        transaction,
+        writes,
+        offsets,
+    }
+}
+
+/// Of what a record holds a committed offset, and the commit's own name.
+fn committed_offset(record: &Record) -> Option<(OffsetKey, String)> {
+    let Record::Group(broker_core::group::Record::Offset {
+        group,
+        partition,
+        value: Some(value),
+        ..
+    }) = record
+    else {
+        return None;
+    };
+    let partition = PartitionId {
+        topic: value.topic?,
+        index: PartitionIndex(*partition),
+    };
+    let group = group.as_str().to_owned();
+    Some((OffsetKey { group, partition }, value.metadata.clone()))
+}
+
+/// Why a log was not read to its end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Unread {
+    /// The disk does not answer.
+    Disk,
+    /// It holds something else than was written.
+    Damaged,
+}
+
+/// Reads the log of a post up to where it must be committed.
+pub(super) fn read(hosted: &Hosted, kind: Kind, settings: Settings) -> Result<Loading, Unread> {
+    let (view, bounds) = (hosted.log.view(), hosted.log.bounds());
+    let end = coordinator::load_end(LogFacts {
+        start: LogStart(to_core(bounds.log_start)),
+        end: LogEnd(to_core(bounds.log_end)),
+        watermark: hosted.watermark(),
+    });
+    let (mut shard, mut from) = (Shard::new(kind, settings), bounds.log_start);
+    while from < to_log(end) {
+        let slice = view.read(from, to_log(end), u32::MAX, FirstBatch::Whole);
+        let slice = match slice {
+            Err(ReadError::Fault(LogFault::Io { .. })) => return Err(Unread::Disk),
+            Err(_) => return Err(Unread::Damaged),
+            // Compaction has left nothing of the rest.
+            Ok(None) => break,
+            Ok(Some(slice)) => slice,
+        };
+        let bytes = slice.read().map_err(|_| Unread::Disk)?;
+        from = replay(bytes.into(), kind, &mut shard).ok_or(Unread::Damaged)?;
+    }
+    Ok(Loading { shard, end })
+}
+
+/// Takes in whole batches; gives the offset behind them.
+fn replay(bytes: Bytes, kind: Kind, shard: &mut Shard) -> Option<partition_log::Offset> {
+    let mut end = None;
+    for batch in Batches::new(bytes) {
+        let batch = batch.ok().filter(|batch| batch.check().is_ok())?;
+        end = Some(partition_log::Offset(batch.header.last_offset() + 1));
+        let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
+        if let Some(marker) = wire::batch::Marker::of(&batch) {
+            shard.replay_marker(producer, Decision::of(marker.commits));
+        }
+        if batch.header.record_count == 0 || attributes.is_control() {
+            continue;
+        }
+        let body = batch.body(BODY_BYTES_MAX).ok()?;
+        for record in batch.records(&body) {
+            let record = record.ok()?;
+            let record = match kind {
+                Kind::Groups => Record::Group(group_log::decode(record.key?, record.value)?),
+                Kind::Transactions => {
+                    Record::Transaction(transaction_log::decode(record.key?, record.value)?)
+                }
+            };
+            shard.replay(record, attributes.is_transactional().then_some(producer));
+        }
+    }
+    end
+}

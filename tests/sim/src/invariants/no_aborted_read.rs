@@ -1,0 +1,45 @@
+//! With `read_committed` nobody sees a record or an offset of a transaction that its producer has not asked to commit: not of one
+//! that is open, nor of one that was aborted, by whomever.
+
+use std::collections::BTreeSet;
+
+use super::Invariant;
+use crate::fact::{Fact, TransactionName};
+
+/// The transactions that may be committed.
+#[derive(Default)]
+pub struct NoAbortedRead {
+    asked: BTreeSet<TransactionName>,
+}
+
+impl Invariant for NoAbortedRead {
+    fn name(&self) -> &'static str {
+        "no aborted read"
+    }
+
+    fn source(&self) -> &'static str {
+        "F-7, F-8, G-49"
+    }
+
+    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
+        let (reader, name, what) = match fact {
+            Fact::CommitAsked { name, .. } => {
+                self.asked.insert(*name);
+                return Ok(());
+            }
+            Fact::RecordRead { reader, name, .. } => (reader, name, "a record"),
+            Fact::OffsetRead {
+                reader,
+                name: Some(name),
+                ..
+            } => (reader, name, "the offset"),
+            _ => return Ok(()),
+        };
+        match self.asked.contains(name) {
+            true => Ok(()),
+            false => Err(format!(
+                "client {reader} has read {what} of transaction {name}, which nobody has committed"
+            )),
+        }
+    }
+}
