@@ -148,3 +148,85 @@ fn a_follower_learns_transactions_from_what_it_fetches() {
     assert_eq!(follower.last_stable_below(Offset(3)), Offset(0));
     assert_eq!(aborted(&follower, 0, 3), [(2, 1)]);
 }
+
+/// A log of several segments with many aborted transactions, stopped in order; and what readers are told of it.
+fn with_many_aborts() -> (host::SimDisk, LogConfig, Vec<(i64, i64)>) {
+    let config = LogConfig {
+        segment_bytes: 60_000,
+        index_interval_bytes: 200,
+        ..LogConfig::default()
+    };
+    let (disk, mut log) = fresh(config.clone());
+    for id in 0..1_000 {
+        append(&mut log, &data(id, 0));
+        append_marker(&mut log, &marker(id, 0));
+    }
+    let all = aborted(&log, 0, 2_000);
+    assert_eq!((all.len(), files(&disk, ".txnindex").len()), (1_000, 3));
+    log.close().unwrap().unwrap().run().unwrap();
+    (disk, config, all)
+}
+
+#[test]
+fn an_index_that_is_not_as_it_was_written_is_made_anew_from_the_log() {
+    type Harm = fn(&[u8]) -> Option<Vec<u8>>;
+    let harms: [Harm; 5] = [
+        |_| None,
+        |bytes| Some(bytes[..34].to_vec()),
+        |bytes| Some(vec![0; bytes.len()]),
+        |bytes| Some([bytes, b"rest"].concat()),
+        // Another producer's.
+        |bytes| Some([&bytes[..9], &[bytes[9] ^ 1], &bytes[10..]].concat()),
+    ];
+    for (harm, place) in harms.into_iter().zip([0, 1, 2].into_iter().cycle()) {
+        let (disk, config, all) = with_many_aborts();
+        let path = dir().join(&files(&disk, ".txnindex")[place]);
+        let whole = disk.read_file(&path, 1 << 20).unwrap();
+        match harm(&whole) {
+            Some(bytes) => host::replace_file(&disk, &path, &bytes).unwrap(),
+            None => disk.remove_file(&path).unwrap(),
+        }
+
+        let (log, report) = reopen(&disk, config.clone(), clean());
+        assert_eq!((aborted(&log, 0, 2_000), report.rebuilt_aborted), (all, 1));
+        assert_eq!(disk.read_file(&path, 1 << 20).unwrap(), whole);
+        assert_eq!(reopen(&disk, config, clean()).1.rebuilt_aborted, 0);
+    }
+}
+
+#[test]
+fn indexes_behind_a_segment_that_is_checked_get_no_entry_twice() {
+    let (disk, config, all) = with_many_aborts();
+    disk.remove_file(&dir().join(&files(&disk, ".index")[0])).unwrap();
+    assert_eq!(aborted(&reopen(&disk, config, clean()).0, 0, 2_000), all);
+}
+
+#[test]
+fn a_read_is_told_of_the_aborted_transactions_in_it_and_of_few_more() {
+    let (disk, config, all) = with_many_aborts();
+    let view = reopen(&disk, config, clean()).0.view();
+    for from in (0..2_000).step_by(7) {
+        let (begin, end) = (Offset(from), Offset(2_000));
+        let slice = view
+            .read(begin, end, 1_000, partition_log::FirstBatch::Whole)
+            .unwrap()
+            .unwrap();
+        let read = wire::batch::Batches::new(slice.read().unwrap().into()).map_while(Result::ok);
+        let last = read.last().unwrap().header.last_offset();
+        let inside: Vec<_> = all
+            .iter()
+            .filter(|(_, first)| (from - 1..=last).contains(first))
+            .collect();
+
+        let told = view.aborted_in(&slice, begin, end).unwrap();
+        let told: Vec<_> = told
+            .iter()
+            .map(|aborted| (aborted.producer.0, aborted.first.0))
+            .collect();
+        assert!(
+            inside.iter().all(|aborted| told.contains(aborted)),
+            "from {from}: {told:?}"
+        );
+        assert!(told.len() <= inside.len() + 3, "from {from}: {told:?}");
+    }
+}

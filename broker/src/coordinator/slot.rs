@@ -43,7 +43,7 @@ pub struct Slot {
 
 impl Slot {
     pub fn ask(&mut self, at: Stamp, to: ReplyId, request: Request, answer: Answer) {
-        self.supply();
+        self.supply(Some(&request));
         match self.post.asked(to, request, at) {
             Ok(effects) => {
                 self.waiting.insert(to, answer);
@@ -62,7 +62,7 @@ impl Slot {
                 writes.into_iter().flat_map(written).collect()
             }
             Report::Marked(marked) => {
-                self.supply();
+                self.supply(None);
                 self.post.marked(marked, at)
             }
         };
@@ -71,16 +71,16 @@ impl Slot {
 
     pub fn tick(&mut self, at: Stamp) {
         if self.post.is_due(at.now) {
-            self.supply();
+            self.supply(None);
             let effects = self.post.tick(at);
             self.carry_out(effects);
         }
     }
 
-    fn supply(&mut self) {
+    fn supply(&mut self, request: Option<&Request>) {
         if self.kind == Kind::Transactions {
             self.post
-                .supply(&self.around.image(), || self.around.producer_id());
+                .supply(&self.around.image(), request, || self.around.producer_id());
         }
     }
 

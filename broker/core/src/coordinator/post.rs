@@ -97,7 +97,7 @@ impl Post {
                 of(shard.step(group::Event::TopicsDeleted(gone), at))
             }
             Shard::Transactions(shard) => {
-                shard.supply(Version::finalized(image), || None);
+                shard.supply(Version::finalized(image), None, || None);
                 of(shard.begin(self.under, at))
             }
         };
@@ -106,9 +106,18 @@ impl Post {
     }
 
     /// Before it is asked, and before a tick: see [`transaction::Shard::supply`].
-    pub fn supply(&mut self, image: &Image, new_id: impl FnOnce() -> Option<ProducerId>) {
+    pub fn supply(
+        &mut self,
+        image: &Image,
+        request: Option<&Request>,
+        new_id: impl FnOnce() -> Option<ProducerId>,
+    ) {
+        let request = request.and_then(|request| match request {
+            Request::Transaction(request) => Some(request),
+            Request::Group(_) => None,
+        });
         if let Some(Shard::Transactions(shard)) = self.shard() {
-            shard.supply(Version::finalized(image), new_id);
+            shard.supply(Version::finalized(image), request, new_id);
         }
     }
 

@@ -38,6 +38,8 @@ pub struct Shard {
     settings: Settings,
     decider: Decider,
     under: LeaderEpoch,
+    /// Some producer here has had its last epoch.
+    has_seen_exhausted: bool,
     committed: BTreeMap<TransactionalId, Transaction>,
     writes: Writes,
     endings: BTreeMap<TransactionalId, Ending>,
@@ -64,6 +66,7 @@ impl Shard {
                 spare_id: None,
             },
             under: LeaderEpoch(0),
+            has_seen_exhausted: false,
             committed: BTreeMap::new(),
             writes: Writes::default(),
             endings: BTreeMap::new(),
@@ -74,6 +77,10 @@ impl Shard {
 
     /// Takes in a record from the log.
     pub fn replay(&mut self, record: Record) {
+        self.has_seen_exhausted |= record
+            .value
+            .as_ref()
+            .is_some_and(|value| value.producer.is_exhausted());
         match record.value {
             Some(value) => self.committed.insert(record.id, value),
             None => self.committed.remove(&record.id),
@@ -99,10 +106,22 @@ impl Shard {
         step.out
     }
 
-    /// Tells it the cluster's level, and gives it a producer id if it has used up the last.
-    pub fn supply(&mut self, level: Version, new_id: impl FnOnce() -> Option<ProducerId>) {
+    /// Before a step: tells it the cluster's level, and gives it a producer id if it may need one, for this request or for epochs
+    /// that run out.
+    pub fn supply(
+        &mut self,
+        level: Version,
+        request: Option<&Request>,
+        new_id: impl FnOnce() -> Option<ProducerId>,
+    ) {
         self.decider.level = level;
-        self.decider.spare_id = self.decider.spare_id.or_else(new_id);
+        let is_new = |id| match self.writes.newest(id) {
+            Some((_, record)) => record.value.is_none(),
+            None => !self.committed.contains_key(id),
+        };
+        if self.has_seen_exhausted || matches!(request, Some(Request::Init(id, _)) if is_new(id)) {
+            self.decider.spare_id = self.decider.spare_id.or_else(new_id);
+        }
     }
 
     /// Takes an event in, and says what must be done.

@@ -67,6 +67,12 @@ alerts:
     severity: warning
     summary: A compacted log of POD cannot be cleaned, and grows.
     command: exec POD -- millrace status --check
+  - name: TransactionLate
+    when: sum by (pod) (kafka_server_replicamanager_partitionswithlatetransactionscount{OURS}) > 0
+    for: 1m
+    severity: warning
+    summary: A transaction at POD is open for longer than any timeout, and readers of committed records wait for it.
+    command: exec POD -- millrace status
   - name: ControllerDiskFull
     when: millrace_controller_metadata_disk_state{OURS} > 0
     for: 1m

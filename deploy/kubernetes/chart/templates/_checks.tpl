@@ -40,7 +40,7 @@
 {{- define "millrace.checkKeys" -}}
 {{- $brokers := int (first .).Values.broker.replicas }}
 {{- $keys := last . }}
-{{- range list "default.replication.factor" "offsets.topic.replication.factor" }}
+{{- range list "default.replication.factor" "offsets.topic.replication.factor" "transaction.state.log.replication.factor" }}
   {{- if gt (get $keys . | int) $brokers }}
     {{- fail (printf "config: %s is %s, and broker.replicas is %d; lower it, or begin with laptop.yaml" . (get $keys .) $brokers) }}
   {{- end }}

@@ -77,6 +77,11 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 {{- include "millrace.takeKeys" (list $given "" $root.Values.config) }}
 {{- include "millrace.takeKeys" (list $given "" (get $root.Values (last .)).config) }}
 {{- include "millrace.checkKeys" (list $root $given) }}
+{{- /* Who has too few brokers for three replicas of the offsets has too few for those of transactions. */}}
+{{- $replicas := get $given "offsets.topic.replication.factor" | default 3 | int }}
+{{- if lt $replicas 3 }}
+  {{- $given = merge $given (dict "transaction.state.log.replication.factor" (toString $replicas) "transaction.state.log.min.isr" "1") }}
+{{- end }}
 {{- range $key, $value := mergeOverwrite (include "millrace.keys" . | fromYaml) $given }}
 - {{ printf "--set=%s=%s" $key $value | quote }}
 {{- end }}

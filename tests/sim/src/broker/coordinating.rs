@@ -452,7 +452,7 @@ impl Broker {
         request: Request,
         out: &mut Vec<Output>,
     ) {
-        self.supply_posts(at, out);
+        self.supply_post(at, place, &request, out);
         let stamp = self.stamp(at);
         let (Some(place), Some(groups)) = (place, &mut self.groups) else {
             return self.unanswered(at, asker, Unanswered::Elsewhere, out);
@@ -482,17 +482,17 @@ impl Broker {
         }
     }
 
-    /// Gives each post of transactions a producer id that has used up its last.
-    fn supply_posts(&mut self, at: At, out: &mut Vec<Output>) {
+    /// Gives a post that is about to be asked a producer id, if it needs one.
+    fn supply_post(&mut self, at: At, place: Option<PartitionId>, request: &Request, out: &mut Vec<Output>) {
         let (now, image, mut is_short) = (self.now(at), Arc::clone(self.image()), false);
-        for slot in self
+        if let Some(slot) = self
             .groups
-            .iter_mut()
-            .flat_map(|groups| groups.slots.values_mut())
+            .as_mut()
+            .and_then(|groups| groups.slots.get_mut(&place?))
         {
-            slot.post.supply(&image, || {
+            slot.post.supply(&image, Some(request), || {
                 let (id, effect) = self.producer_ids.take(now);
-                is_short |= effect.is_some();
+                is_short = effect.is_some();
                 id.ok()
             });
         }

@@ -9,7 +9,7 @@ use metadata::ids::TopicId;
 use crate::group::{
     Client, Commit, CommittedOffset, Described, Effect, Event, Expired, Fetch, FetchTopic, Generation,
     Heartbeat, Join, JoinAbilities, Joined, Leave, NotJoined, Protocol, Record, Refusal, Reply, Request,
-    Settings, Shard, Stability, Sync,
+    Settings, Shard, Stability, Sync, Transactional,
 };
 use crate::shard::{Outcome, ReplyId, Stamp, WriteId};
 use crate::time::Moment;
@@ -47,6 +47,10 @@ pub struct Bench {
     answers: BTreeMap<ReplyId, Reply>,
     /// Asked for and not settled.
     pub pending: Vec<(WriteId, Vec<Record>)>,
+    /// What each write is to a transaction.
+    parts: BTreeMap<WriteId, Transactional>,
+    /// Of those that are committed: how many records of the log stand before it, and its own.
+    transactions: Vec<(usize, Transactional, Vec<Record>)>,
     /// Committed.
     pub log: Vec<Record>,
     /// What the operator was told.
@@ -55,17 +59,37 @@ pub struct Bench {
 
 impl Bench {
     pub fn new(settings: Settings) -> Bench {
-        Bench::after(settings, &[], Moment::START)
+        Bench::after(Shard::new(settings), Moment::START)
     }
 
     /// A shard that has read this log, some time later.
     pub fn successor(&self) -> Bench {
-        Bench::after(self.shard.around.settings, &self.log, self.now)
+        let mut shard = Shard::new(self.shard.around.settings);
+        let (mut plain, mut read) = (self.log.iter().cloned(), 0);
+        for (before, part, records) in self.transactions.iter().cloned() {
+            plain
+                .by_ref()
+                .take(before - read)
+                .for_each(|record| shard.replay(record));
+            read = before;
+            match part {
+                Transactional::Offsets(staging) => {
+                    records
+                        .into_iter()
+                        .for_each(|record| shard.replay_staged(staging.producer.id, record));
+                }
+                Transactional::Marker(marker) => shard.replay_marker(marker.producer.id, marker.decision),
+            }
+        }
+        plain.for_each(|record| shard.replay(record));
+        Bench::after(shard, self.now)
     }
 
-    fn after(settings: Settings, log: &[Record], now: Moment) -> Bench {
+    fn after(shard: Shard, now: Moment) -> Bench {
         let mut bench = Bench {
-            shard: Shard::new(settings),
+            shard,
+            parts: BTreeMap::new(),
+            transactions: Vec::new(),
             now,
             next: 0,
             answers: BTreeMap::new(),
@@ -73,9 +97,6 @@ impl Bench {
             log: Vec::new(),
             expired: Vec::new(),
         };
-        for record in log {
-            bench.shard.replay(record.clone());
-        }
         bench.shard.begin(bench.stamp());
         bench
     }
@@ -90,7 +111,14 @@ impl Bench {
     fn step(&mut self, event: Event) {
         for effect in self.shard.step(event, self.stamp()) {
             match effect {
-                Effect::Append { write, records, .. } => self.pending.push((write, records)),
+                Effect::Append {
+                    write,
+                    records,
+                    transactional,
+                } => {
+                    self.parts.extend(transactional.map(|part| (write, part)));
+                    self.pending.push((write, records));
+                }
                 Effect::Expired(expired) => self.expired.push(expired),
                 Effect::Reply { to, reply } => {
                     assert!(
@@ -112,9 +140,7 @@ impl Bench {
     /// The log takes everything that waits.
     pub fn written(&mut self) {
         while !self.pending.is_empty() {
-            let (write, records) = self.pending.remove(0);
-            self.log.extend(records);
-            self.step(Event::Written(write, Outcome::Committed));
+            self.outcome(0, Outcome::Committed);
         }
     }
 
@@ -124,8 +150,10 @@ impl Bench {
         if outcome != Outcome::Overdue {
             self.pending.remove(place);
         }
-        if outcome == Outcome::Committed {
-            self.log.extend(records);
+        match (outcome, self.parts.get(&write)) {
+            (Outcome::Committed, None) => self.log.extend(records),
+            (Outcome::Committed, Some(part)) => self.transactions.push((self.log.len(), *part, records)),
+            _ => {}
         }
         self.step(Event::Written(write, outcome));
     }
