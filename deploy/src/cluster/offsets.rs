@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use clap::ValueEnum;
 use futures::future::join_all;
 use wire::messages::ListOffsetsRequest;
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
@@ -56,9 +57,32 @@ impl std::str::FromStr for Place {
     }
 }
 
-/// What ListOffsets calls the two ends of a log.
+/// What ListOffsets calls the beginning of a log.
 const EARLIEST: i64 = -2;
-const LATEST: i64 = -1;
+/// And its end.
+pub const LATEST: i64 = -1;
+
+/// What a reader sees of transactions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[value(rename_all = "snake_case")]
+pub enum Isolation {
+    /// Nothing that was aborted, and nothing from the first open transaction on.
+    #[value(alias = "read-committed")]
+    ReadCommitted,
+    /// Every record.
+    #[value(alias = "read-uncommitted")]
+    ReadUncommitted,
+}
+
+impl Isolation {
+    /// The number on the wire.
+    pub const fn number(self) -> i8 {
+        match self {
+            Self::ReadUncommitted => 0,
+            Self::ReadCommitted => 1,
+        }
+    }
+}
 
 /// What a partition holds, and the offset of a place in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,6 +91,8 @@ pub struct Span {
     pub start: i64,
     /// Behind its last one.
     pub end: i64,
+    /// Behind the last one that this reader may have now: before `end` where it waits for a transaction.
+    pub readable_end: i64,
     /// The place; only an offset that was named may lie outside.
     pub at: i64,
 }
@@ -120,7 +146,7 @@ pub async fn known(
         let client = cluster.take(*leader);
         async move {
             let mut client = client.await?;
-            spans(&mut client, &topic.name, led, place)
+            spans(&mut client, &topic.name, led, place, Isolation::ReadUncommitted)
                 .await
                 .map(|spans| (client, spans))
         }
@@ -147,29 +173,41 @@ pub async fn spans(
     topic: &str,
     partitions: &[i32],
     place: Place,
+    isolation: Isolation,
 ) -> Result<Told<Span>, Failure> {
+    let mut ask = async |time, isolation| listed(client, topic, partitions, time, isolation).await;
     // In this order, since all of them move on meanwhile.
-    let starts = listed(client, topic, partitions, EARLIEST).await?;
-    let ends = listed(client, topic, partitions, LATEST).await?;
+    let starts = ask(EARLIEST, Isolation::ReadUncommitted).await?;
+    let ends = ask(LATEST, Isolation::ReadUncommitted).await?;
+    let readable_ends = match isolation {
+        Isolation::ReadCommitted => ask(LATEST, isolation).await?,
+        Isolation::ReadUncommitted => ends.clone(),
+    };
     let timed = match place {
-        Place::Time(time) => listed(client, topic, partitions, time).await?,
+        Place::Time(time) => ask(time, Isolation::ReadUncommitted).await?,
         _ => Told::new(),
     };
     let span = |partition: &i32| {
         let left_out = || Err(format!("offsets of {topic}-{partition}: the answer is empty"));
         let among = |told: &Told<i64>| told.get(partition).cloned().unwrap_or_else(left_out);
         let (start, end) = (among(&starts)?, among(&ends)?);
+        let readable_end = among(&readable_ends)?.min(end);
         let at = match place {
             Place::Beginning => start,
-            Place::End => end,
+            Place::End => readable_end,
             Place::At(offset) => offset,
-            Place::BeforeEnd(count) => end.saturating_sub(count).max(start),
+            Place::BeforeEnd(count) => readable_end.saturating_sub(count).max(start),
             // Nothing of that time or later: what comes next is the first of it.
             Place::Time(_) => Some(among(&timed)?)
                 .filter(|at| (0..end).contains(at))
                 .unwrap_or(end),
         };
-        Ok(Span { start, end, at })
+        Ok(Span {
+            start,
+            end,
+            readable_end,
+            at,
+        })
     };
     Ok(partitions.iter().map(|one| (*one, span(one))).collect())
 }
@@ -179,12 +217,15 @@ async fn listed(
     topic: &str,
     partitions: &[i32],
     timestamp: i64,
+    isolation: Isolation,
 ) -> Result<Told<i64>, Failure> {
     let mut told = Told::new();
     if partitions.is_empty() {
         return Ok(told);
     }
-    let (_, answer) = client.ask(9, &question(topic, partitions, timestamp)).await?;
+    let (_, answer) = client
+        .ask(9, &question(topic, partitions, timestamp, isolation))
+        .await?;
     for result in answer.topics.iter().flat_map(|topic| &topic.partitions) {
         let what = format!("offsets of {topic}-{}", result.partition_index);
         let offset = match result.error_code {
@@ -196,7 +237,7 @@ async fn listed(
     Ok(told)
 }
 
-fn question(topic: &str, partitions: &[i32], timestamp: i64) -> ListOffsetsRequest {
+fn question(topic: &str, partitions: &[i32], timestamp: i64, isolation: Isolation) -> ListOffsetsRequest {
     let partition = |index: &i32| ListOffsetsPartition {
         partition_index: *index,
         timestamp,
@@ -204,6 +245,7 @@ fn question(topic: &str, partitions: &[i32], timestamp: i64) -> ListOffsetsReque
     };
     ListOffsetsRequest {
         replica_id: -1,
+        isolation_level: isolation.number(),
         topics: vec![ListOffsetsTopic {
             name: topic.to_owned(),
             partitions: partitions.iter().map(partition).collect(),

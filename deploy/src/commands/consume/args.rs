@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::format::Template;
-use crate::cluster::offsets::Place;
+use crate::cluster::offsets::{Isolation, Place};
 use crate::commands::options::Bootstrap;
 use crate::typed::seconds;
 
@@ -30,6 +30,9 @@ pub struct ConsumeArgs {
     /// The same as `--offset beginning`.
     #[arg(long, conflicts_with = "offset")]
     pub from_beginning: bool,
+    /// What is read of transactions.
+    #[arg(long, value_name = "LEVEL", value_enum, alias = "isolation-level", ignore_case = true, default_value_t = Isolation::ReadCommitted)]
+    pub isolation: Isolation,
     /// End after so many records.
     #[arg(long, value_name = "N")]
     pub max_messages: Option<u64>,

@@ -1,5 +1,6 @@
 //! `millrace consume`: the records of a topic on standard output, alone or as a member of a group.
 
+mod aborted;
 pub mod args;
 mod format;
 mod member;

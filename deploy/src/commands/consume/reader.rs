@@ -15,13 +15,14 @@ use wire::batch::Batch;
 use wire::messages::fetch::{FetchPartition, FetchTopic};
 use wire::messages::{FetchRequest, FetchResponse};
 
+use super::aborted::Aborted;
 use super::args::ConsumeArgs;
 use super::patience::Patience;
-use super::record::{Record, records_of};
+use super::record::{Fetched, Record, records_of};
 use super::track::Track;
 use crate::cluster::again::{Again, PAUSE};
 use crate::cluster::client::Client;
-use crate::cluster::offsets::{self, Place, Span, Told};
+use crate::cluster::offsets::{self, Isolation, Place, Span, Told};
 use crate::cluster::refusal::refuse;
 use crate::cluster::shortage::no_leader;
 use crate::cluster::{Cluster, Topic};
@@ -57,12 +58,13 @@ pub struct Reader {
     topic: Topic,
     start: Place,
     stops_at_end: bool,
+    isolation: Isolation,
     tracks: BTreeMap<i32, Track>,
     /// By leader.
     asked: BTreeMap<i32, Asked>,
     turns: FuturesUnordered<LocalBoxFuture<'static, (i32, Answered)>>,
     /// Batches that were fetched and are not read to their end, with their partitions.
-    unread: VecDeque<(i32, Result<Batch, String>)>,
+    unread: VecDeque<(i32, Result<Fetched, String>)>,
     /// All damage that was met, also in partitions that others read now.
     damage: Vec<String>,
     clock: OsClock,
@@ -80,6 +82,7 @@ impl Reader {
             topic,
             start: args.start(),
             stops_at_end: args.exit_at_end,
+            isolation: args.isolation,
             tracks: BTreeMap::new(),
             asked: BTreeMap::new(),
             turns: FuturesUnordered::new(),
@@ -168,7 +171,10 @@ impl Reader {
             track.trouble.clone().or_else(silent)
         };
         let why = self.tracks.iter().find_map(trouble);
-        self.patience.is_busy_with(why.clone());
+        let held =
+            |(partition, track): (&i32, &Track)| Some(held(&self.topic.name, *partition, track.held_from?));
+        self.patience
+            .is_busy_with(why.clone().or_else(|| self.tracks.iter().find_map(held)));
         let Some(why) = why else {
             self.again.is_well();
             return Ok(());
@@ -230,10 +236,11 @@ impl Reader {
         }
         for (leader, asked) in by_leader {
             let (client, name, start) = (self.cluster.take(leader), self.topic.name.clone(), self.start);
-            let (unknown, question) = (asked.spans.clone(), question(&self.topic, &asked.records));
+            let (unknown, isolation) = (asked.spans.clone(), self.isolation);
+            let question = question(&self.topic, &asked.records, isolation);
             let turn = async move {
                 let mut client = client.await?;
-                let spans = offsets::spans(&mut client, &name, &unknown, start).await?;
+                let spans = offsets::spans(&mut client, &name, &unknown, start, isolation).await?;
                 let fetched = match question {
                     Some(question) => client.ask(17, &question).await?.1,
                     None => FetchResponse::default(),
@@ -282,6 +289,12 @@ impl Reader {
         let (start, name) = (self.start, self.topic.name.clone());
         let mut surprises = Vec::new();
         for (partition, span) in spans {
+            if let Ok(span) = &span
+                && self.stops_at_end
+                && span.readable_end < span.end
+            {
+                surprises.push(held(&name, partition, span.readable_end));
+            }
             let track = self.track(partition);
             match span {
                 Ok(span) => surprises.extend(
@@ -322,8 +335,19 @@ impl Reader {
             match data.error_code {
                 ErrorCode::NONE => {
                     let batches = track.batches(data, *offset, first == Some(place));
-                    self.unread
-                        .extend(batches.into_iter().map(|batch| (partition, batch)));
+                    let mut aborted = Aborted::of(data);
+                    let mut judged = |batch: Batch| Fetched {
+                        is_aborted: aborted.covers(&batch.header),
+                        batch,
+                    };
+                    self.unread.extend(
+                        batches
+                            .into_iter()
+                            .map(|batch| (partition, batch.map(&mut judged))),
+                    );
+                    let is_held = self.isolation == Isolation::ReadCommitted
+                        && (0..data.high_watermark).contains(&data.last_stable_offset);
+                    track.held_from = is_held.then_some(data.last_stable_offset);
                 }
                 ErrorCode::OFFSET_OUT_OF_RANGE => track.needs_span = true,
                 code @ ErrorCode::CORRUPT_MESSAGE => {
@@ -351,10 +375,10 @@ impl Reader {
                 Ok((reached.map_err(|error| error.to_string())?, batch))
             });
             match read {
-                Ok((reached, batch)) => {
+                Ok((reached, fetched)) => {
                     self.track(partition).position = Some(reached);
-                    if reached <= batch.header.last_offset() {
-                        self.unread.push_front((partition, Ok(batch)));
+                    if reached <= fetched.batch.header.last_offset() {
+                        self.unread.push_front((partition, Ok(fetched)));
                     }
                 }
                 Err(why) => {
@@ -377,7 +401,14 @@ impl Reader {
     }
 }
 
-fn question(topic: &Topic, offsets: &BTreeMap<i32, i64>) -> Option<FetchRequest> {
+fn held(topic: &str, partition: i32, offset: i64) -> String {
+    format!(
+        "{topic}-{partition}: an open transaction holds back offset {offset} and all behind it; `millrace transaction list` \
+         shows it, --isolation read_uncommitted reads on"
+    )
+}
+
+fn question(topic: &Topic, offsets: &BTreeMap<i32, i64>, isolation: Isolation) -> Option<FetchRequest> {
     let partition = |(index, offset): (&i32, &i64)| FetchPartition {
         partition: *index,
         fetch_offset: *offset,
@@ -388,6 +419,7 @@ fn question(topic: &Topic, offsets: &BTreeMap<i32, i64>) -> Option<FetchRequest>
         max_wait_ms: WAIT_MS,
         min_bytes: 1,
         max_bytes: ANSWER_BYTES,
+        isolation_level: isolation.number(),
         topics: vec![FetchTopic {
             topic: topic.name.clone(),
             topic_id: topic.id,

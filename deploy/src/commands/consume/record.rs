@@ -25,6 +25,15 @@ pub struct Record {
     pub headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
+/// A batch as it came.
+#[derive(Debug)]
+pub struct Fetched {
+    /// All of it.
+    pub batch: Batch,
+    /// Its transaction was aborted, and the reader wants none such.
+    pub is_aborted: bool,
+}
+
 /// Takes the records from `position` on, until there are enough for once; where reading goes on.
 ///
 /// # Errors
@@ -32,14 +41,14 @@ pub struct Record {
 pub fn records_of(
     topic: &str,
     partition: i32,
-    batch: &Batch,
+    Fetched { batch, is_aborted }: &Fetched,
     position: i64,
     records: &mut Vec<Record>,
 ) -> Result<i64, wire::batch::BatchError> {
     batch.check()?;
     let next = batch.header.last_offset().saturating_add(1).max(position);
     // Markers are the cluster's, not a user's.
-    if next == position || batch.header.attributes.is_control() {
+    if next == position || *is_aborted || batch.header.attributes.is_control() {
         return Ok(next);
     }
     let mut size = 0;

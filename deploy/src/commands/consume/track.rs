@@ -18,12 +18,14 @@ pub struct Track {
     pub is_confirmed: bool,
     /// Its leader must say what it holds before it is read.
     pub needs_span: bool,
-    /// Where it ended when reading began.
+    /// Where it ended for this reader when reading began.
     pub end: Option<i64>,
     /// The offset that the options name lies past its end.
     pub is_too_short: bool,
     /// Why its leader gave nothing last time.
     pub trouble: Option<String>,
+    /// From where on an open transaction kept records back when its leader last answered.
+    pub held_from: Option<i64>,
     /// It is not asked for until leaders were looked up again.
     pub rests: bool,
     /// It is read no further.
@@ -56,12 +58,18 @@ impl Track {
     }
 
     /// Takes in what the partition holds. Where that is not the place to go on from, says so.
-    pub fn locate(&mut self, Span { start, end, at }: Span, options: Place) -> Option<String> {
+    pub fn locate(&mut self, span: Span, options: Place) -> Option<String> {
+        let Span {
+            start,
+            end,
+            readable_end,
+            at,
+        } = span;
         let wanted = self.position.unwrap_or(at);
         (self.needs_span, self.trouble, self.rests) = (false, None, false);
         self.is_too_short = end < wanted && options == Place::At(wanted);
         self.is_confirmed = !self.is_too_short;
-        self.end = Some(self.end.map_or(end, |before| before.min(end)));
+        self.end = Some(self.end.map_or(readable_end, |before| before.min(readable_end)));
         self.position = Some(wanted.max(start));
         if wanted < start {
             let lost = counted(start - wanted, "record");
@@ -131,9 +139,35 @@ mod tests {
     fn a_group_that_is_past_the_end_begins_as_a_new_one_would() {
         for (options, at) in [(Place::End, 9), (Place::Beginning, 2)] {
             let mut track = Track::new(Some(50), options, false);
-            assert!(track.locate(Span { start: 2, end: 9, at }, options).is_some());
+            assert!(
+                track
+                    .locate(
+                        Span {
+                            start: 2,
+                            end: 9,
+                            readable_end: 9,
+                            at
+                        },
+                        options
+                    )
+                    .is_some()
+            );
             assert_eq!((track.position, track.is_too_short), (Some(at), false));
         }
+    }
+
+    /// Whoever read everything has committed an offset behind an open transaction.
+    #[test]
+    fn a_group_behind_an_open_transaction_keeps_its_place() {
+        let mut track = Track::new(Some(7), Place::Beginning, true);
+        let span = Span {
+            start: 0,
+            end: 9,
+            readable_end: 4,
+            at: 0,
+        };
+        assert_eq!(track.locate(span, Place::Beginning), None);
+        assert_eq!((track.position, track.is_at_end()), (Some(7), true));
     }
 
     /// It was asked for again and again, as fast as the broker answered.
