@@ -191,9 +191,23 @@ fn record_json(batch: &Batch, record: &Record<'_>, detail: DumpDetail) -> Value 
         "value_size": size(record.value),
         "header_keys": headers,
     });
+    if batch.header.attributes.is_control() {
+        shown["marker"] = marker(record).into();
+    }
     if detail == DumpDetail::Contents {
         shown["key"] = record.key.map(text).into();
         shown["value"] = record.value.map(text).into();
     }
     shown
+}
+
+/// How a control record ends a transaction, where it does. Key and value each begin with a version of two bytes.
+fn marker(record: &Record<'_>) -> Option<Value> {
+    let ends = match i16::from_be_bytes(*record.key?.get(2..)?.first_chunk()?) {
+        0 => "ABORT",
+        1 => "COMMIT",
+        _ => return None,
+    };
+    let epoch = i32::from_be_bytes(*record.value?.get(2..)?.first_chunk()?);
+    Some(json!({ "type": ends, "coordinator_epoch": epoch }))
 }
