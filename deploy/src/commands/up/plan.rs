@@ -232,6 +232,11 @@ impl Plan {
         self.brokers().min(3)
     }
 
+    /// How many of them must be in sync so that one broker may be away.
+    fn copies_but_one(&self) -> usize {
+        self.copies().saturating_sub(1).max(1)
+    }
+
     fn brokers(&self) -> usize {
         let brokers = self.nodes.iter().filter(|node| node.role == Role::Broker);
         brokers.count()
@@ -272,7 +277,9 @@ impl Plan {
             ("metrics.listener", node.metrics.to_string()),
             ("log.dirs", dir),
             ("default.replication.factor", copies.clone()),
-            ("offsets.topic.replication.factor", copies),
+            ("offsets.topic.replication.factor", copies.clone()),
+            ("transaction.state.log.replication.factor", copies),
+            ("transaction.state.log.min.isr", self.copies_but_one().to_string()),
         ]);
         if let Some(certificates) = &self.certificates {
             let mut holders: Vec<Holder> = self.nodes.iter().map(Node::holder).collect();
@@ -350,12 +357,13 @@ impl Plan {
         };
         let minimum = FIRST_START_KEYS[0];
         let lower = || {
-            let value = self.copies().saturating_sub(1).max(1);
+            let value = self.copies_but_one();
             let (at, with) = (self.addresses(Role::Broker), self.with_certificate());
             format!("`millrace config set brokers {minimum}={value} --bootstrap {at}{with}`")
         };
         let every = "a write with acks=all needs every replica, and waits while one is away";
         let [factor, groups] = ["default.replication.factor", "offsets.topic.replication.factor"];
+        let transactions = "transaction.state.log.replication.factor";
         let fewer = |key: &'static str| move || format!("--set {key}={there}");
         [
             line(minimum, every, &lower),
@@ -365,6 +373,11 @@ impl Plan {
                 &fewer(factor),
             ),
             line(groups, "groups wait until there are as many", &fewer(groups)),
+            line(
+                transactions,
+                "transactions wait until there are as many",
+                &fewer(transactions),
+            ),
         ]
         .into_iter()
         .flatten()
@@ -497,6 +510,7 @@ mod tests {
             ("min.insync.replicas", "5"),
             ("default.replication.factor", "4"),
             ("offsets.topic.replication.factor", "4"),
+            ("transaction.state.log.replication.factor", "4"),
         ];
         assert_eq!(
             plan(&args(1, 3, 9092, &sets)).out_of_reach(&[]),
@@ -508,6 +522,8 @@ mod tests {
                  --brokers 4, or --set default.replication.factor=3",
                 "offsets.topic.replication.factor=4: with 3 brokers groups wait until there are as many; use --brokers \
                  4, or --set offsets.topic.replication.factor=3",
+                "transaction.state.log.replication.factor=4: with 3 brokers transactions wait until there are as many; \
+                 use --brokers 4, or --set transaction.state.log.replication.factor=3",
             ]
         );
         let sets = [("min.insync.replicas", "3")];
@@ -571,6 +587,8 @@ mod tests {
              log.dirs=/tmp/a b/broker-1/data\n\
              default.replication.factor=1\n\
              offsets.topic.replication.factor=1\n\
+             transaction.state.log.replication.factor=1\n\
+             transaction.state.log.min.isr=1\n\
              # Given with --set:\n\
              log.segment.bytes=2000000\n"
         );
