@@ -16,6 +16,7 @@ use crate::commands::partition::PartitionCommand;
 use crate::commands::produce::args::ProduceArgs;
 use crate::commands::status::args::StatusArgs;
 use crate::commands::topic::TopicCommand;
+use crate::commands::transaction::TransactionCommand;
 use crate::commands::up::args::UpArgs;
 
 pub use crate::commands::segment::LogCommand;
@@ -85,6 +86,12 @@ pub enum Command {
         /// Which of them.
         #[command(subcommand)]
         command: GroupCommand,
+    },
+    /// List, describe and abort transactions, and find those that hang.
+    Transaction {
+        /// Which of them.
+        #[command(subcommand)]
+        command: TransactionCommand,
     },
     /// Make, show and renew keys and certificates of nodes and clients.
     Certificates {
@@ -222,6 +229,30 @@ mod tests {
             panic!("consume is consume")
         };
         assert_eq!(args.start(), Place::BeforeEnd(5));
+    }
+
+    #[test]
+    fn what_is_to_be_aborted_is_named_in_one_way_and_in_full() {
+        let is_understood = |words: &str| {
+            let line = format!("millrace transaction abort {words}");
+            Cli::try_parse_from(line.split_whitespace()).is_ok()
+        };
+        assert!(is_understood("billing --execute"));
+        assert!(is_understood("--topic t --partition 0 --start-offset 5"));
+        assert!(is_understood("--topic t --partition 0 --producer-id 7"));
+        for words in [
+            "",
+            "--topic t --partition 0",
+            "--topic t --start-offset 5",
+            "--partition 0 --start-offset 5",
+            "--topic t --partition 0 --start-offset 5 --producer-id 7",
+            "billing --topic t --partition 0 --start-offset 5",
+            "billing --partition 0",
+            "billing --producer-id 7",
+            "billing --execute --dry-run",
+        ] {
+            assert!(!is_understood(words), "{words}");
+        }
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! `millrace`, the operator's command: a cluster on this machine in one line, topics, records, groups, configurations,
-//! what state a cluster is in, and how fast it is.
+//! `millrace`, the operator's command: a cluster on this machine in one line, topics, records, groups, transactions,
+//! configurations, what state a cluster is in, and how fast it is.
 //!
 //! It speaks to brokers as any Kafka client does, and to controllers over their own contract only about the quorum. What must
 //! never be in it: decisions of a broker or controller, or a way to change a cluster that clients do not have.

@@ -60,7 +60,8 @@ const fn if_a_change(api: ApiKey) -> &'static str {
         | ApiKey::DeleteAcls
         | ApiKey::DeleteGroups
         | ApiKey::OffsetCommit
-        | ApiKey::OffsetDelete => STILL_OPEN,
+        | ApiKey::OffsetDelete
+        | ApiKey::WriteTxnMarkers => STILL_OPEN,
         _ => "",
     }
 }

@@ -8,7 +8,7 @@ use clap::CommandFactory as _;
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
     acl, bench, broker, certificates, config, consume, controller, group, keys, kubernetes, partition,
-    produce, ready, segment, status, topic, up,
+    produce, ready, segment, status, topic, transaction, up,
 };
 use crate::outcome::Failure;
 use crate::terminal::{self, Answers, Style, tell};
@@ -66,6 +66,7 @@ async fn carry_out(command: &Command, style: Style) -> Result<(), Failure> {
         Command::Config { command } => config::run(command, style).await,
         Command::Acl { command } => acl::run(command, style).await,
         Command::Group { command } => group::run(command, style).await,
+        Command::Transaction { command } => transaction::run(command, style).await,
         Command::Certificates { command } => certificates::run(command, style),
         Command::Broker { command } => broker::run(command, style).await,
         Command::Partition { command } => partition::run(command, style).await,

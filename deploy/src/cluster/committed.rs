@@ -9,6 +9,7 @@ use wire::messages::offset_fetch::{
 };
 use wire::{ApiVersion, ErrorCode};
 
+use super::coordinator::Key;
 use super::refusal::refuse;
 use super::{Cluster, coordinator};
 use crate::outcome::Failure;
@@ -32,7 +33,7 @@ pub const BY_NAME: i16 = 9;
 /// # Errors
 /// When the coordinator cannot be asked or refuses.
 pub async fn offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<Committed>, Failure> {
-    let asked = coordinator::ask(cluster, group, BY_NAME, &question(group, None), code).await?;
+    let asked = coordinator::ask(cluster, Key::Group(group), BY_NAME, &question(group, None), code).await?;
     told(asked.version, asked.answer, group)
 }
 

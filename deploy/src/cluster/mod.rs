@@ -2,8 +2,8 @@
 //!
 //! Imports run down this list: `access` is how brokers are reached, `login` how somebody logs in, `client` one connection, `refusal` what a broker refuses, in words, and `again` how something
 //! is asked for again. On them stand `ask`, questions about a cluster, `acls`, those about its rules, and `connections`, one to each broker; on those whatever
-//! needs the right broker: `shortage`, `offsets`, `producer_id`, `coordinator`, `committed`. `controllers` goes past the brokers,
-//! `voters` either way.
+//! needs the right broker: `shortage`, `offsets`, `producer_id`, `coordinator`, `committed`, `transactions`. `controllers` goes
+//! past the brokers, `voters` either way.
 
 pub mod access;
 pub mod acls;
@@ -19,6 +19,7 @@ pub mod offsets;
 pub mod producer_id;
 pub mod refusal;
 pub mod shortage;
+pub mod transactions;
 pub mod voters;
 
 pub use connections::{Cluster, Topic};

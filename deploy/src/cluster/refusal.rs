@@ -77,6 +77,10 @@ const fn advice(code: ErrorCode) -> (&'static str, &'static str) {
             "there is no such group",
             "`millrace group list` shows what there is",
         ),
+        ErrorCode::TRANSACTIONAL_ID_NOT_FOUND => (
+            "there is no such transactional id",
+            "`millrace transaction list` shows what there is",
+        ),
         ErrorCode::NON_EMPTY_GROUP | ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC => (
             "the group is in use",
             "stop its members first: `millrace group describe` shows them",

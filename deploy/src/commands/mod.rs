@@ -18,4 +18,5 @@ pub mod ready;
 pub mod segment;
 pub mod status;
 pub mod topic;
+pub mod transaction;
 pub mod up;

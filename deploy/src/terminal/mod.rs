@@ -7,6 +7,7 @@
 pub mod interrupt;
 mod quoted;
 pub mod table;
+pub mod times;
 pub mod waiting;
 
 use std::io::{self, ErrorKind, IsTerminal as _, Write};
@@ -17,7 +18,7 @@ use serde::Serialize;
 
 use crate::outcome::Failure;
 
-pub use quoted::quoted;
+pub use quoted::{printable, quoted};
 
 /// How an answer is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Words of a command line that is shown to be pasted into a shell.
+//! Words that others chose: in a command line that is shown to be pasted into a shell, and on a screen.
 
 /// A word as a shell takes it for itself.
 pub fn quoted(word: &str) -> String {
@@ -9,9 +9,23 @@ pub fn quoted(word: &str) -> String {
     }
 }
 
+/// A name that a client chose, with line ends and whatever else steers a terminal spelt out.
+pub fn printable(name: &str) -> String {
+    let shown = |letter: char| match letter.is_control() {
+        true => letter.escape_default().to_string(),
+        false => letter.to_string(),
+    };
+    name.chars().map(shown).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_name_cannot_steer_the_terminal() {
+        assert_eq!(printable("zürich 'a'\n\x1b[2J"), r"zürich 'a'\n\u{1b}[2J");
+    }
 
     #[test]
     fn only_what_a_shell_would_change_stands_in_quotes() {

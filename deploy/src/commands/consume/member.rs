@@ -17,6 +17,7 @@ use super::patience::Patience;
 use super::protocol;
 use crate::cluster::again::{Again, PAUSE};
 use crate::cluster::client::Client;
+use crate::cluster::coordinator::Key;
 use crate::cluster::refusal::refuse;
 use crate::cluster::{Cluster, committed, coordinator};
 use crate::outcome::Failure;
@@ -124,7 +125,8 @@ impl Member {
     ) -> Result<Option<(ApiVersion, R::Response)>, Failure> {
         let answer = async {
             if self.coordinator.is_none() {
-                self.coordinator = Some(coordinator::of(&mut self.cluster, &self.group, self.search).await?);
+                self.coordinator =
+                    Some(coordinator::of(&mut self.cluster, Key::Group(&self.group), self.search).await?);
                 self.search = Duration::MAX;
             }
             let client = self.coordinator.as_mut().expect("one was just found");
@@ -174,7 +176,7 @@ impl Member {
         let known = self.trouble.take().filter(|(last, _)| *last == code && !is_due);
         let why = match known {
             Some((_, why)) => why,
-            None => coordinator::trouble(&mut self.cluster, &self.group, code).await,
+            None => coordinator::trouble(&mut self.cluster, Key::Group(&self.group), code).await,
         };
         self.trouble = Some((code, why.clone()));
         self.look_again(purpose, &why).await;

@@ -7,6 +7,7 @@ use wire::messages::offset_delete::{OffsetDeleteRequestPartition, OffsetDeleteRe
 use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDeleteRequest};
 
 use super::scope::{self, Scope};
+use crate::cluster::coordinator::Key;
 use crate::cluster::refusal::{all_of, refuse_change};
 use crate::cluster::{Cluster, coordinator};
 use crate::commands::options::Bootstrap;
@@ -71,7 +72,7 @@ async fn one(cluster: &mut Cluster, group: &str, if_exists: bool) -> Result<bool
             .first()
             .map_or(ErrorCode::UNKNOWN_SERVER_ERROR, |one| one.error_code)
     };
-    let asked = coordinator::ask(cluster, group, 2, &question, code).await?;
+    let asked = coordinator::ask(cluster, Key::Group(group), 2, &question, code).await?;
     match code(asked.version, &asked.answer) {
         ErrorCode::GROUP_ID_NOT_FOUND if if_exists => Ok(false),
         code => refuse_change(code, None, group).map(|()| true),
@@ -94,9 +95,11 @@ pub async fn offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<(), Failu
         group_id: group.clone(),
         topics: topics.collect(),
     };
-    let answer = coordinator::ask(&mut cluster, group, 0, &question, |_, answer| answer.error_code)
-        .await?
-        .answer;
+    let answer = coordinator::ask(&mut cluster, Key::Group(group), 0, &question, |_, answer| {
+        answer.error_code
+    })
+    .await?
+    .answer;
     refuse_change(answer.error_code, None, group)?;
     let (mut gone, mut results) = (Vec::new(), Vec::new());
     for topic in &answer.topics {

@@ -8,6 +8,7 @@ use wire::messages::{DescribeGroupsRequest, DescribeGroupsResponse};
 use wire::{ApiVersion, ErrorCode};
 
 use crate::address::Address;
+use crate::cluster::coordinator::Key;
 use crate::cluster::refusal::refuse;
 use crate::cluster::{Cluster, committed, coordinator, offsets};
 use crate::commands::consume::protocol;
@@ -77,7 +78,7 @@ pub(super) async fn described(
         let described = answer.groups.first();
         described.map_or(ErrorCode::NONE, |group| group.error_code)
     };
-    let asked = coordinator::ask(cluster, group, 6, &question, code).await?;
+    let asked = coordinator::ask(cluster, Key::Group(group), 6, &question, code).await?;
     let described = asked.answer.groups.into_iter().next();
     let described = described.ok_or_else(|| Failure::Refused(format!("{group}: the answer is empty")))?;
     Ok((described, asked.coordinator))

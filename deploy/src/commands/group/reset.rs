@@ -12,6 +12,7 @@ use wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use super::describe::described;
 use super::scope::{self, Scope};
 use crate::cluster::committed::{self, Committed};
+use crate::cluster::coordinator::Key;
 use crate::cluster::offsets::{self, Place};
 use crate::cluster::refusal::{all_of, refuse, refuse_change};
 use crate::cluster::{Cluster, coordinator};
@@ -226,7 +227,7 @@ async fn commit(cluster: &mut Cluster, group: &str, moves: &[Move]) -> Result<()
             .find(|code| coordinator::is_moving(*code))
             .unwrap_or(ErrorCode::NONE)
     };
-    let answer = coordinator::ask(cluster, group, committed::BY_NAME, &question, moving)
+    let answer = coordinator::ask(cluster, Key::Group(group), committed::BY_NAME, &question, moving)
         .await?
         .answer;
     let mut results = Vec::new();
