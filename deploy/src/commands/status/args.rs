@@ -19,8 +19,8 @@ pub struct StatusArgs {
     ///
     /// Wrong is: no controller leads, a controller is silent, still learns or serves reads only, a broker is fenced or does not answer for
     /// its disks, a log directory is full or offline, a certificate has ended or ends within 30 days, a partition has no
-    /// leader, or fewer in-sync replicas than min.insync.replicas. A partition that is not on all of its replicas is shown
-    /// and not wrong: after a start replicas catch up, and every write is safe meanwhile.
+    /// leader, or fewer in-sync replicas than min.insync.replicas, a transaction hangs. A partition that is not on all of its
+    /// replicas is shown and not wrong: after a start replicas catch up, and every write is safe meanwhile.
     #[arg(long)]
     pub check: bool,
     /// Show it again and again until Ctrl-C, every so many seconds; every 2 unless given.

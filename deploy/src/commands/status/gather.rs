@@ -8,7 +8,7 @@ use super::args::StatusArgs;
 use super::partitions::{PartitionsView, judge, limits};
 use super::quorum::{self, QuorumView};
 use super::view::StatusView;
-use super::{certificates, disks, leaderless, unserved};
+use super::{certificates, disks, held, leaderless, unserved};
 use crate::cluster::access::Access;
 use crate::cluster::ask::{self, BrokerView, ClusterView, TopicView};
 use crate::cluster::client::Client;
@@ -45,6 +45,7 @@ async fn without_brokers(args: &StatusArgs, access: &Access, error: &ClientError
         log_dirs: Vec::new(),
         partitions: None,
         unserved: Vec::new(),
+        transactions: None,
         certificates: certificates.views(),
         unknown: vec![format!("brokers and partitions: {error}")],
     }
@@ -61,9 +62,14 @@ async fn gather(mut client: Client, args: &StatusArgs) -> StatusView {
     let brokers = cluster.as_ref().map_or(&[][..], |cluster| &cluster.brokers);
     let one_after_the_other = async {
         let quorum = quorum(&mut client, args, cluster.as_ref(), &mut unknown).await;
-        (quorum, partitions(&mut client, &mut unknown).await)
+        let partitions = partitions(&mut client, &mut unknown).await;
+        let transactions = match &partitions {
+            Some((_, topics)) => held::find(&client, topics, PATIENCE).await,
+            None => None,
+        };
+        (quorum, partitions, transactions)
     };
-    let ((quorum, partitions), disks, mut certificates) = tokio::join!(
+    let ((quorum, partitions, transactions), disks, mut certificates) = tokio::join!(
         one_after_the_other,
         disks::of(brokers, &access),
         certificates::of(brokers, &access)
@@ -87,6 +93,7 @@ async fn gather(mut client: Client, args: &StatusArgs) -> StatusView {
         log_dirs: disks.found,
         partitions,
         unserved,
+        transactions,
         certificates: certificates.views(),
         unknown,
     }

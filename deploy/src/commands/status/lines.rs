@@ -4,6 +4,7 @@ use metadata::feature::MIN_IN_SYNC_REPLICAS;
 
 use super::certificates::CertificateView;
 use super::disks::LogDirView;
+use super::held::HeldView;
 use super::leaderless;
 use super::partitions::{PartitionTrouble, PartitionsView};
 use super::quorum::{ControllerView, QuorumView};
@@ -26,6 +27,7 @@ pub fn lines(view: &StatusView) -> Vec<String> {
         lines.push(String::new());
     }
     lines.extend(indented(&of_logs));
+    lines.extend(view.transactions.iter().flat_map(HeldView::lines));
     lines.extend(certificate_lines(&view.certificates));
     if !view.unknown.is_empty() {
         lines.push(String::new());

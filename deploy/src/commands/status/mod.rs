@@ -1,10 +1,11 @@
-//! `millrace status`: the quorum, the brokers and their disks, and partitions that nobody leads or too few hold. What
-//! cannot be asked is said to be unknown, never to be well.
+//! `millrace status`: the quorum, the brokers and their disks, partitions that nobody leads or too few hold, and
+//! transactions that readers wait for. What cannot be asked is said to be unknown, never to be well.
 
 pub mod args;
 mod certificates;
 mod disks;
 mod gather;
+mod held;
 mod leaderless;
 mod lines;
 mod partitions;

@@ -50,6 +50,7 @@ fn seen(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> StatusVie
         log_dirs: vec![],
         partitions: Some(judge(&topics, limits)),
         unserved: vec![],
+        transactions: None,
         certificates: vec![],
         unknown: unknown.iter().map(|line| (*line).to_owned()).collect(),
     }

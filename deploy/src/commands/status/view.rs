@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::certificates::CertificateView;
 use super::disks::LogDirView;
+use super::held::HeldView;
 use super::partitions::PartitionsView;
 use super::quorum::{ControllerView, QuorumView};
 use super::unserved::Unserved;
@@ -25,6 +26,8 @@ pub struct StatusView {
     pub partitions: Option<PartitionsView>,
     /// What brokers lead and have no log of that works.
     pub unserved: Vec<Unserved>,
+    /// What readers of committed records wait for; absent where brokers do not tell of transactions.
+    pub transactions: Option<HeldView>,
     /// Certificates in use, those that end first in front; none in plain text.
     pub certificates: Vec<CertificateView>,
     /// What could not be asked, in sentences.
@@ -67,6 +70,7 @@ impl StatusView {
         found.extend(self.log_dirs.iter().filter_map(LogDirView::trouble));
         found.extend(self.log_dirs.iter().flat_map(LogDirView::troubles_of_logs));
         found.extend(self.unserved.iter().map(Unserved::trouble));
+        found.extend(self.transactions.iter().flat_map(HeldView::troubles));
         found.extend(self.certificates.iter().filter_map(CertificateView::trouble));
         let Some(partitions) = &self.partitions else {
             return found;
