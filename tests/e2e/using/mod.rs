@@ -5,4 +5,5 @@ mod files;
 mod managing;
 mod reading;
 mod session;
+mod transactions;
 mod writing;
