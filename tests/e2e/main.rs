@@ -22,6 +22,7 @@ mod positions;
 mod racks;
 mod readiness;
 mod rules;
+mod transactions;
 mod up;
 mod upkeep;
 mod using;

@@ -48,6 +48,7 @@ const TOOLS: &[(&str, &str)] = &[
     ("kafka-dump-log", "org.apache.kafka.tools.DumpLogSegments"),
     ("kafka-configs", "org.apache.kafka.tools.ConfigCommand"),
     ("kafka-acls", "org.apache.kafka.tools.AclCommand"),
+    ("kafka-transactions", "org.apache.kafka.tools.TransactionsCommand"),
     ("kafka-storage", "kafka.tools.StorageTool"),
     (
         "kafka-verifiable-producer",

@@ -21,6 +21,7 @@ pub mod quorum;
 pub mod racks;
 pub mod replicas;
 pub mod rolls;
+pub mod transactions;
 pub mod voters;
 
 use anyhow::{Result, ensure};

@@ -6,6 +6,7 @@
 
 mod id;
 mod names;
+pub mod narrow;
 pub mod node;
 pub mod ports;
 pub mod proxy;

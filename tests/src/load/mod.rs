@@ -5,6 +5,7 @@ pub mod java;
 pub mod keyed;
 pub mod perf;
 pub mod read;
+pub mod transactional;
 pub mod trial;
 pub mod write;
 

@@ -1,7 +1,8 @@
 //! A second, small reading of the Kafka protocol, for questions and for requests that no client would send.
 //!
 //! It speaks the last versions before the compact encoding, by hand, and shares no code with the broker: a
-//! mistake there cannot hide here. It must never be used where a real client can do the same.
+//! mistake there cannot hide here. Only `transactions` borrows the broker's codec. It must never be used where a real
+//! client can do the same.
 
 pub mod admin;
 pub mod batch;
@@ -9,6 +10,7 @@ pub mod bytes;
 pub mod groups;
 pub mod members;
 pub mod requests;
+pub mod transactions;
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};

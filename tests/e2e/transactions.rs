@@ -1,0 +1,108 @@
+//! Transactions, and what `read_committed` sees of them. Stock clients under kills are `cargo show exactly-once`.
+
+use tests::cases::transactions::{coordinator, epochs, hanging, keys, offsets, peers, reading, rights};
+
+#[test]
+fn bc_065_read_committed_ends_at_an_open_transaction_at_leader_and_follower() {
+    reading::ends_at_an_open_transaction().unwrap();
+}
+
+#[test]
+fn a_lost_or_damaged_list_of_aborted_transactions_is_made_anew() {
+    reading::damaged_index_is_made_anew().unwrap();
+}
+
+#[test]
+fn bc_106_offsets_are_there_when_the_commit_returns() {
+    offsets::there_when_the_commit_returns(30, 15).unwrap();
+}
+
+#[test]
+fn bc_107_an_outage_burns_no_epochs() {
+    epochs::outage_burns_none().unwrap();
+}
+
+#[test]
+fn the_last_epoch_leads_to_a_new_producer_id() {
+    epochs::last_one_leads_to_a_new_id(epochs::Ageing::Planted).unwrap();
+}
+
+#[test]
+fn bc_109_many_ids_expire_together() {
+    coordinator::many_ids_expire_together(1_200).unwrap();
+}
+
+#[test]
+fn bc_110_old_clients_hear_errors_that_they_know() {
+    coordinator::old_clients_hear_what_they_know().unwrap();
+}
+
+#[test]
+fn a_commit_is_resumed_from_a_checkpoint_after_the_coordinator_was_killed() {
+    coordinator::commit_is_resumed().unwrap();
+}
+
+#[test]
+fn bc_115_staged_offsets_keep_their_group() {
+    offsets::staged_ones_keep_their_group().unwrap();
+}
+
+#[test]
+fn bc_116_of_two_commits_the_later_in_the_log_wins() {
+    offsets::later_in_the_log_wins().unwrap();
+}
+
+#[test]
+fn bc_135_old_coordinators_are_not_asked_to_verify() {
+    peers::old_coordinators_are_not_asked().unwrap();
+}
+
+#[test]
+fn brokers_add_partitions_and_write_markers_behind_tls_and_logins() {
+    peers::behind_tls_and_logins().unwrap();
+}
+
+#[test]
+fn bc_160_hanging_transactions_are_found_and_aborted() {
+    hanging::found_and_aborted().unwrap();
+}
+
+#[test]
+fn bc_166_offsets_are_cleaned_up_to_an_open_transaction() {
+    offsets::cleaned_up_to_an_open_transaction(300, 5).unwrap();
+}
+
+#[test]
+fn each_request_needs_its_own_right() {
+    rights::each_request_needs_its_own().unwrap();
+}
+
+#[test]
+fn timeouts_are_limited_and_looked_for_as_told() {
+    keys::timeouts().unwrap();
+}
+
+#[test]
+fn ids_expire_as_told() {
+    keys::expiry().unwrap();
+}
+
+#[test]
+fn verification_is_switched_while_brokers_run() {
+    keys::verification().unwrap();
+}
+
+#[test]
+fn the_state_log_is_made_as_told() {
+    keys::state_log().unwrap();
+}
+
+#[test]
+fn a_transaction_of_two_phases_has_no_timeout() {
+    keys::two_phases().unwrap();
+}
+
+#[test]
+fn a_leader_waits_as_told_for_the_transaction_before() {
+    keys::backoff().unwrap();
+}

@@ -1,0 +1,87 @@
+//! Transactions that no coordinator will end, and Apache Kafka's tool for them: BC-160.
+
+use anyhow::{Result, ensure};
+
+use super::{LIMIT, OFFSETS, ORDERS, TOPIC, brokers, expect, expect_read, with_orders};
+use crate::load::transactional::{Producer, Protocol, stable_offset};
+use crate::raw::batch::now_ms;
+use crate::raw::transactions::End;
+use crate::{kafka, wait};
+
+/// The rows of the table that `kafka-transactions` prints, word by word.
+fn tool(bootstrap: &str, line: &str) -> Result<Vec<Vec<String>>> {
+    let line = format!("--bootstrap-server {bootstrap} {line}");
+    let printed = kafka::run("kafka-transactions", &line.split(' ').collect::<Vec<_>>())?;
+    let rows = printed
+        .lines()
+        .skip(1)
+        .map(|row| row.split_whitespace().map(str::to_owned).collect());
+    let mut rows: Vec<Vec<String>> = rows.collect();
+    rows.sort();
+    Ok(rows)
+}
+
+/// BC-160: what was written past the coordinator, which has forgotten the id since, is found in a topic and among the offsets, and
+/// aborted. A transaction that is merely open is left alone.
+pub fn found_and_aborted() -> Result<String> {
+    let builder = brokers(1)
+        .set("transaction.partition.verification.enable", false)
+        .set("transactional.id.expiration.ms", 3_000)
+        .set("transaction.remove.expired.transaction.cleanup.interval.ms", 100);
+    let (_cluster, bootstrap) = with_orders(builder)?;
+    let began_ms = now_ms();
+    stable_offset(&bootstrap, "readers", ORDERS)?;
+    let mut healthy = Producer::start(&bootstrap, "healthy", Protocol::First)?;
+    healthy.write(ORDERS, &["healthy"])?;
+    let mut lost = Producer::start(&bootstrap, "lost", Protocol::First)?;
+    expect(
+        "a batch that nobody verifies",
+        lost.send(ORDERS, &["hanging"])?,
+        &[wire::ErrorCode::NONE],
+    )?;
+    lost.send_offset("readers", ORDERS, 7)?;
+    wait::until_equal("the ids", LIMIT, vec!["healthy".to_owned()], || {
+        healthy.coordinator()?.transactional_ids()
+    })?;
+
+    let find = |scope: &str| {
+        tool(
+            &bootstrap,
+            &format!("find-hanging --max-transaction-timeout 0 {scope}"),
+        )
+    };
+    let found = find("--broker-id 1")?;
+    ensure!(found.len() == 2, "{found:?}");
+    for (row, (topic, start)) in found.iter().zip([(OFFSETS, 0), (TOPIC, 1)]) {
+        // No marker has told the partition a coordinator's epoch yet.
+        let wanted = format!("{topic} 0 {} {} -1 {start}", lost.who.id, lost.who.epoch);
+        ensure!(
+            row.len() == 8 && row[..6].join(" ") == wanted,
+            "{row:?} instead of {wanted}"
+        );
+        ensure!(
+            (began_ms..=now_ms()).contains(&row[6].parse()?),
+            "the time of {row:?}"
+        );
+    }
+    let by_topic = find(&format!("--topic {OFFSETS}"))?;
+    ensure!(
+        by_topic.len() == 1 && by_topic[0][..7] == found[0][..7],
+        "{by_topic:?}"
+    );
+
+    for row in &found {
+        tool(
+            &bootstrap,
+            &format!("abort --topic {} --partition 0 --start-offset {}", row[0], row[5]),
+        )?;
+    }
+    ensure!(
+        stable_offset(&bootstrap, "readers", ORDERS)? == -1,
+        "the aborted offset counts"
+    );
+    healthy.write(ORDERS, &["behind it"])?;
+    healthy.end(End::Commit)?;
+    expect_read(&bootstrap, 1, &["healthy", "behind it"])?;
+    Ok("2 found by broker, 1 by topic, the healthy one not; readers go on after the aborts".to_owned())
+}

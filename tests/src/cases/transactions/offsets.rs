@@ -1,0 +1,268 @@
+//! Offsets that are committed in transactions: BC-106, BC-115, BC-116, BC-166.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use wire::ErrorCode;
+use wire::messages::delete_groups::DeleteGroupsRequest;
+use wire::messages::list_groups::ListGroupsRequest;
+
+use super::{LIMIT, OFFSETS, ORDERS, STATES, TOPIC, brokers, configure_topic, expect, with_orders};
+use crate::cases::compaction::sizes;
+use crate::cluster::{Builder, Cluster, NodeId, broker};
+use crate::load::keyed::read;
+use crate::load::transactional::{Producer, Protocol, granted, group_coordinator, settled, stable_offset};
+use crate::raw::transactions::{End, Isolation};
+use crate::{ask, wait};
+
+/// Of the offsets topic, so that a few dozen commits fill a segment and one is worth a cleaning.
+const SMALL: [(&str, &str); 2] = [
+    ("internal.segment.bytes", "4096"),
+    ("min.cleanable.dirty.ratio", "0.01"),
+];
+
+fn expect_offset(bootstrap: &str, group: &str, wanted: i64, when: &str) -> Result<()> {
+    let got = stable_offset(bootstrap, group, ORDERS)?;
+    ensure!(
+        got == wanted,
+        "{group} has offset {got} instead of {wanted} {when}"
+    );
+    Ok(())
+}
+
+/// Plain commits of these offsets, one after the other.
+fn commit(bootstrap: &str, group: &str, offsets: impl IntoIterator<Item = i64>) -> Result<()> {
+    stable_offset(bootstrap, "nobody", ORDERS)?;
+    let mut coordinator = group_coordinator(bootstrap, group)?;
+    offsets.into_iter().try_for_each(|offset| {
+        granted("a commit", || {
+            Ok((
+                ErrorCode(coordinator.commit(group, TOPIC, &[(0, offset)])?[0]),
+                (),
+            ))
+        })
+    })
+}
+
+fn coordinator_of(bootstrap: &str, group: &str) -> Result<NodeId> {
+    Ok(NodeId(ask::coordinator(bootstrap, group)?.0.cast_unsigned()))
+}
+
+/// How many records of each of these groups the offsets topic holds.
+fn records_of<const N: usize>(bootstrap: &str, groups: [&str; N]) -> Result<[i64; N]> {
+    let records = read(bootstrap, OFFSETS, 1)?;
+    Ok(groups.map(|group| records.iter().filter(|it| it.pair.0.contains(group)).count() as i64))
+}
+
+fn cleaning(count: u32) -> Builder {
+    brokers(count).set("log.cleaner.backoff.ms", 50)
+}
+
+/// BC-106: once a commit has returned, nobody is told the offset before it. The group's coordinator is killed every so many
+/// rounds, by turns before and after the commit.
+pub fn there_when_the_commit_returns(rounds: i64, kill_every: i64) -> Result<String> {
+    let (mut cluster, bootstrap) = with_orders(brokers(3).set("transaction.state.log.num.partitions", 3))?;
+    let mut producers = [
+        Producer::start(&bootstrap, "one", Protocol::First)?,
+        Producer::start(&bootstrap, "two", Protocol::Second)?,
+    ];
+    let (mut kills, mut unstable) = (0, 0);
+    for round in 0..rounds {
+        let producer = &mut producers[usize::from(round % 3 == 0)];
+        producer.stage("readers", ORDERS, round)?;
+        let mut reader = group_coordinator(&bootstrap, "readers")?;
+        let loose = reader.offset_of("readers", ORDERS, Isolation::Uncommitted)?;
+        ensure!(
+            loose == (ErrorCode::NONE, round - 1),
+            "{loose:?} before the commit of {round}"
+        );
+        let (code, _) = reader.offset_of("readers", ORDERS, Isolation::Committed)?;
+        expect(
+            "a stable offset before the commit",
+            code,
+            &[ErrorCode::UNSTABLE_OFFSET_COMMIT],
+        )?;
+
+        let victim = (round % kill_every == kill_every / 2).then(|| coordinator_of(&bootstrap, "readers"));
+        let victim = victim.transpose()?;
+        if victim.is_some() {
+            [STATES, OFFSETS]
+                .iter()
+                .try_for_each(|topic| ask::everything_in_sync(&bootstrap, topic, LIMIT))?;
+            kills += 1;
+        }
+        victim
+            .filter(|_| kills % 2 == 1)
+            .map(|id| cluster.restart(id))
+            .transpose()?;
+        producer.end(End::Commit)?;
+        victim
+            .filter(|_| kills % 2 == 0)
+            .map(|id| cluster.restart(id))
+            .transpose()?;
+        let told = settled("the offset", || {
+            let told = group_coordinator(&bootstrap, "readers")?.offset_of(
+                "readers",
+                ORDERS,
+                Isolation::Committed,
+            )?;
+            unstable += usize::from(told.0 == ErrorCode::UNSTABLE_OFFSET_COMMIT);
+            Ok(told)
+        })?;
+        ensure!(
+            told == (ErrorCode::NONE, round),
+            "{told:?} after the commit of {round}"
+        );
+    }
+    ensure!(2 <= kills, "only {kills} kills");
+    Ok(format!(
+        "{rounds} commits, {kills} kills: {unstable} times told to ask again, never the old offset"
+    ))
+}
+
+/// BC-115: a group that has nothing but a staged offset is not cleaned away. One that is deleted does not come back by the commit.
+pub fn staged_ones_keep_their_group() -> Result<String> {
+    let (mut cluster, bootstrap) = with_orders(brokers(1).set("offsets.retention.check.interval.ms", 50))?;
+    let mut producer = Producer::start(&bootstrap, "writer", Protocol::Second)?;
+    producer.stage("kept", ORDERS, 7)?;
+    producer.stage("deleted", ORDERS, 8)?;
+    let mut coordinator = group_coordinator(&bootstrap, "kept")?;
+    for _ in 0..5 {
+        wait::pass(Duration::from_millis(100));
+        let listed = coordinator.call(4, &ListGroupsRequest::default())?.groups;
+        ensure!(listed.len() == 2, "listed are {listed:?}");
+    }
+    let groups_names = vec!["deleted".to_owned()];
+    let deleted = coordinator.call(2, &DeleteGroupsRequest { groups_names })?;
+    expect("the deletion", deleted.results[0].error_code, &[ErrorCode::NONE])?;
+    producer.complete(End::Commit)?;
+
+    expect_offset(&bootstrap, "kept", 7, "after the commit")?;
+    expect_offset(&bootstrap, "deleted", -1, "after the commit")?;
+    cluster.restart(broker(1))?;
+    expect_offset(&bootstrap, "kept", 7, "after a kill")?;
+    expect_offset(&bootstrap, "deleted", -1, "after a kill")?;
+    Ok("listed through 10 cleanups, and committed; a deleted one stays away".to_owned())
+}
+
+/// BC-116: of a plain commit and a transactional one the later in the log counts: at once, at the next coordinator, and after a
+/// cleaning.
+pub fn later_in_the_log_wins() -> Result<String> {
+    let runs = [
+        ("staged-plain-commit", End::Commit, 50),
+        ("plain-staged-commit", End::Commit, 100),
+        ("staged-plain-abort", End::Abort, 50),
+        ("plain-staged-abort", End::Abort, 50),
+    ];
+    let (mut cluster, bootstrap) = with_orders(cleaning(2))?;
+    let mut producer = Producer::start(&bootstrap, "writer", Protocol::Second)?;
+    for (group, end, _) in runs {
+        for step in group.split('-').take(2) {
+            match step {
+                "staged" => producer.stage(group, ORDERS, 100)?,
+                _ => commit(&bootstrap, group, [50])?,
+            }
+        }
+        producer.complete(end)?;
+    }
+    let expect_all = |when| {
+        runs.iter()
+            .try_for_each(|(group, _, wanted)| expect_offset(&bootstrap, group, *wanted, when))
+    };
+    let move_on = |cluster: &mut Cluster| {
+        ask::everything_in_sync(&bootstrap, OFFSETS, LIMIT)?;
+        cluster.term(coordinator_of(&bootstrap, "any")?)?;
+        cluster.start_all()
+    };
+    expect_all("at once")?;
+    move_on(&mut cluster)?;
+    expect_all("at the next coordinator")?;
+
+    configure_topic(&cluster, OFFSETS, &SMALL)?;
+    commit(&bootstrap, "filler", 0..100)?;
+    // Twice, so that a log that was seen clean is read.
+    for _ in 0..2 {
+        wait::until_equal("records of each group", LIMIT, [1; 4], || {
+            records_of(&bootstrap, runs.map(|run| run.0))
+        })?;
+        move_on(&mut cluster)?;
+        expect_all("after a cleaning")?;
+    }
+    Ok(
+        "both orders, commit and abort: the same at once, at the next coordinator and after a cleaning"
+            .to_owned(),
+    )
+}
+
+/// BC-166: the offsets topic is cleaned up to the oldest open transaction, and beyond it once that has ended. Before it stand so
+/// many plain commits, behind it as many, and those of so many producers.
+pub fn cleaned_up_to_an_open_transaction(commits: i64, producers: i64) -> Result<String> {
+    let (mut cluster, bootstrap) = with_orders(cleaning(1))?;
+    commit(&bootstrap, "commits", [1])?;
+    commit(&bootstrap, "aborts", [1])?;
+    let segment_bytes = (commits * 10).max(4_096).to_string();
+    let held_back = [
+        ("internal.segment.bytes", segment_bytes.as_str()),
+        SMALL[1],
+        ("min.compaction.lag.ms", "3600000"),
+    ];
+    configure_topic(&cluster, OFFSETS, &held_back)?;
+    commit(&bootstrap, "before", 1..=commits)?;
+    let mut open = Vec::new();
+    for (group, end) in [("commits", End::Commit), ("aborts", End::Abort)] {
+        let producer = Producer::start(&bootstrap, group, Protocol::Second)?;
+        producer.stage(group, ORDERS, 2)?;
+        open.push((producer, end));
+    }
+    for number in 1..=producers {
+        let mut producer = Producer::start(&bootstrap, &format!("loop-{number}"), Protocol::Second)?;
+        producer.write(ORDERS, &["copied"])?;
+        producer.stage("behind", ORDERS, number)?;
+        producer.complete(End::Commit)?;
+    }
+    commit(&bootstrap, "behind", 1..=commits)?;
+
+    configure_topic(&cluster, OFFSETS, &[("min.compaction.lag.ms", "0")])?;
+    let left = wait::until("a cleaning of what stands before them", LIMIT, || {
+        let left = records_of(&bootstrap, ["before", "commits", "aborts", "behind"])?;
+        ensure!(left[0] < commits / 2, "{left:?}");
+        Ok(left)
+    })?;
+    ensure!(
+        left[1..] == [2, 2, commits + producers],
+        "while they are open there are {left:?} records"
+    );
+    let folder = cluster.data(broker(1))?.join(format!("{OFFSETS}-0"));
+    let size_bytes = || anyhow::Ok(sizes(&folder, ".log")?.iter().sum::<u64>());
+    let open_bytes = size_bytes()?;
+    cluster.restart(broker(1))?;
+    open.iter_mut()
+        .try_for_each(|(producer, end)| producer.complete(*end))?;
+    // Their markers leave the active segment.
+    commit(&bootstrap, "filler", 0..commits / 2)?;
+    let closed_bytes = wait::until("a cleaning of the rest", LIMIT, || {
+        let (left, closed_bytes) = (
+            records_of(&bootstrap, ["commits", "aborts", "behind"])?,
+            size_bytes()?,
+        );
+        ensure!(
+            left == [1; 3] && closed_bytes < open_bytes / 2,
+            "{left:?} records, {closed_bytes} bytes"
+        );
+        Ok(closed_bytes)
+    })?;
+
+    cluster.restart(broker(1))?;
+    for (group, wanted) in [
+        ("before", commits),
+        ("commits", 2),
+        ("aborts", 1),
+        ("behind", commits),
+    ] {
+        expect_offset(&bootstrap, group, wanted, "after cleanings and a kill")?;
+    }
+    Ok(format!(
+        "{} commits: {open_bytes} bytes while two are open, {closed_bytes} after; offsets right",
+        2 * commits
+    ))
+}
