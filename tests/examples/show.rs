@@ -11,6 +11,7 @@
 //! cargo show kubernetes                StatefulSets under load while pods, volumes and machines go; needs a cluster to spare
 //! cargo show membership                controllers and brokers come and go under load; its last rows need such a cluster too
 //! cargo show compaction                topics that keep the newest value, by Apache Kafka's tools and beside it
+//! cargo show exactly-once              Streams, Connect and copiers while nodes are killed; tools, cases, and speed beside Apache Kafka
 //! cargo show mutants                   every planted fault, with its judge
 //! cargo show sim --minutes N           the hunt lasts so long; under ten minutes it does not hold
 //! ```
@@ -20,7 +21,8 @@ use std::process::ExitCode;
 
 use tests::enclosure;
 use tests::show::{
-    Board, access, compaction, hosts, kubernetes, membership, mutants, network, path, sim, whole,
+    Board, access, compaction, exactly_once, hosts, kubernetes, membership, mutants, network, path, sim,
+    whole,
 };
 
 fn main() -> ExitCode {
@@ -50,6 +52,7 @@ fn main() -> ExitCode {
         ("whole", None) => whole::show(&mut board),
         ("access", None) => access::show(&mut board),
         ("compaction", None) => compaction::show(&mut board),
+        ("exactly-once", None) => exactly_once::show(&mut board),
         ("hosts", None) => hosts::show(&mut board),
         ("kubernetes", None) => kubernetes::show(&mut board),
         ("membership", None) => membership::show(&mut board),
@@ -80,7 +83,9 @@ fn enclosed(name: &str) -> ExitCode {
 
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
-    eprintln!("cargo show access|compaction|hosts|kubernetes|membership|network [--only PREFIX]…");
+    eprintln!(
+        "cargo show access|compaction|exactly-once|hosts|kubernetes|membership|network [--only PREFIX]…"
+    );
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show sim [--only PREFIX]… [--minutes N]");
     ExitCode::from(2)

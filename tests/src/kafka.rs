@@ -15,6 +15,10 @@ use crate::binaries::workspace;
 /// The release that `tests/kafka/pom.xml` names.
 pub const RELEASE: &str = "4.4.0";
 
+/// What `kafka-server-start` gives a broker; the harness starts it for a quick start instead.
+pub const AS_IN_PRODUCTION: &str =
+    "-Xms1g -Xmx1g -XX:TieredStopAtLevel=4 -XX:-UseSerialGC -XX:+UseG1GC -XX:MaxGCPauseMillis=20";
+
 /// The tools that a distribution has scripts for, and the classes behind them.
 const TOOLS: &[(&str, &str)] = &[
     ("kafka-topics", "org.apache.kafka.tools.TopicCommand"),
@@ -98,19 +102,58 @@ pub fn jars() -> Result<PathBuf> {
     };
     let wanted = |name: &str| folder.join(format!("{name}-{RELEASE}.jar")).exists();
     if !(wanted("kafka_2.13") && wanted("kafka-tools") && wanted("kafka-clients")) {
-        let pom = workspace().join("tests/kafka/pom.xml");
-        let mut maven = Command::new("mvn");
-        maven
-            .args(["-q", "-B", "-f"])
-            .arg(pom)
-            .arg("dependency:copy-dependencies");
-        maven.arg(format!("-DoutputDirectory={}", folder.display()));
-        ensure!(
-            maven.status().context("mvn")?.success(),
-            "the jars could not be fetched"
-        );
+        fetch(&folder, &[])?;
     }
     Ok(folder)
+}
+
+/// The folder with what Kafka Streams needs beyond those. It stands apart because it is large, and no test needs it.
+pub fn streams_jars() -> Result<PathBuf> {
+    let folder = cache()?.join(format!("kafka-streams-{RELEASE}"));
+    if !folder.exists() {
+        fs::create_dir_all(cache()?)?;
+        let unfinished = tempfile::tempdir_in(cache()?)?;
+        fetch(
+            unfinished.path(),
+            &["-Pstreams", "-DincludeArtifactIds=kafka-streams,rocksdbjni"],
+        )?;
+        fs::rename(unfinished.path(), &folder)?;
+    }
+    Ok(folder)
+}
+
+fn fetch(folder: &Path, choice: &[&str]) -> Result<()> {
+    let mut maven = Command::new("mvn");
+    maven
+        .args(["-q", "-B", "-f"])
+        .arg(workspace().join("tests/kafka/pom.xml"));
+    maven.arg("dependency:copy-dependencies").args(choice);
+    maven.arg(format!("-DoutputDirectory={}", folder.display()));
+    ensure!(
+        maven.status().context("mvn")?.success(),
+        "the jars could not be fetched"
+    );
+    Ok(())
+}
+
+/// The command that runs an application of one file, which is named from `tests/`, with the jars of these further folders.
+pub fn application(source: &str, more: &[PathBuf]) -> Result<Command> {
+    let jars = jars()?;
+    let folders: Vec<String> = more
+        .iter()
+        .chain([&jars])
+        .map(|folder| format!("{}/*", folder.display()))
+        .collect();
+    let mut command = Command::new("java");
+    command.args([
+        "-Xmx512m",
+        "-XX:+UseSerialGC",
+        "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+    ]);
+    command
+        .args(["-cp", &folders.join(":")])
+        .arg(workspace().join("tests").join(source));
+    Ok(command)
 }
 
 fn java(jars: &Path, class: &str, heap: &str) -> Command {

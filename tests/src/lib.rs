@@ -12,6 +12,7 @@ pub mod chart;
 pub mod clients;
 pub mod cluster;
 pub mod conformance;
+pub mod connect;
 pub mod disk;
 pub mod dump;
 pub mod enclosure;

@@ -7,6 +7,7 @@ use anyhow::{Result, anyhow, ensure};
 
 use crate::cases::compaction::{eager, sizes};
 use crate::cluster::{Cluster, Role, broker};
+use crate::kafka::AS_IN_PRODUCTION;
 use crate::raw::Connection;
 use crate::raw::admin::{Operation, resource};
 use crate::raw::batch::{Batch, sealed};
@@ -22,9 +23,6 @@ const BATCH_BYTES: usize = 64 << 10;
 /// Of the producer that watches, which sends 1 KiB at a time.
 const PACE: Duration = Duration::from_millis(1);
 const QUIET: Duration = Duration::from_secs(3);
-/// What `kafka-server-start` gives it; the harness starts it for a quick start instead.
-const AS_IN_PRODUCTION: &str =
-    "-Xms1g -Xmx1g -XX:TieredStopAtLevel=4 -XX:-UseSerialGC -XX:+UseG1GC -XX:MaxGCPauseMillis=20";
 
 /// What the rounds of one system add up to.
 #[derive(Default)]

@@ -1,0 +1,84 @@
+//! A worker of Kafka Connect, and a source for it that counts into the topic `counted`.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::Result;
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, ports};
+use crate::process::Process;
+use crate::{clients, kafka, wait};
+
+const LIMIT: Duration = Duration::from_secs(180);
+
+/// Where a worker keeps all that it knows.
+pub const TOPICS: [&str; 3] = ["connect-configs", "connect-offsets", "connect-status"];
+
+/// A worker in distributed mode.
+pub struct Worker {
+    /// It is killed when the worker is dropped.
+    pub process: Process,
+    port: u16,
+}
+
+impl Worker {
+    /// Starts it with these further lines of properties.
+    pub fn start(cluster: &Cluster, more: &str) -> Result<Worker> {
+        let (folder, port) = (cluster.folder(), ports::free()?);
+        let [configs, offsets, status] = TOPICS;
+        let properties = format!(
+            "bootstrap.servers={}\ngroup.id=connect\nlisteners=http://127.0.0.1:{port}\n\
+             config.storage.topic={configs}\noffset.storage.topic={offsets}\nstatus.storage.topic={status}\n\
+             offset.storage.partitions=1\nstatus.storage.partitions=1\noffset.flush.interval.ms=100\n\
+             key.converter=org.apache.kafka.connect.storage.StringConverter\n\
+             value.converter=org.apache.kafka.connect.storage.StringConverter\n\
+             plugin.path={}\nplugin.discovery=only_scan\nscheduled.rebalance.max.delay.ms=0\n{more}",
+            cluster.bootstrap(),
+            folder.join("plugins").display()
+        );
+        fs::write(folder.join("worker.properties"), properties)?;
+        let mut command = kafka::tool("connect-distributed")?;
+        command.arg(folder.join("worker.properties"));
+        let process = Process::start(command, &folder.join("worker.log"))?;
+        Ok(Worker { process, port })
+    }
+
+    /// Asks its REST interface, until it has an answer that is no error.
+    pub fn ask(&self, method: &str, path: &str, body: &Value) -> Result<Value> {
+        wait::until(&format!("{method} {path}"), LIMIT, || {
+            let mut curl = Command::new("curl");
+            curl.args(["-sS", "--noproxy", "*", "--fail-with-body", "-X", method]);
+            if !body.is_null() {
+                curl.args(["-H", "Content-Type: application/json", "-d", &body.to_string()]);
+            }
+            curl.arg(format!("http://127.0.0.1:{}/connectors{path}", self.port));
+            Ok(serde_json::from_slice(&clients::run(curl, b"")?).unwrap_or_default())
+        })
+    }
+
+    /// Lets a connector count up to there, and waits until that is its offset.
+    pub fn count(&self, name: &str, upto: i64) -> Result<()> {
+        let config = json!({ "connector.class": "Counter", "upto": upto.to_string() });
+        self.ask("PUT", &format!("/{name}/config"), &config)?;
+        wait::until_equal("its offset", LIMIT, json!(upto), || self.offset(name))
+    }
+
+    /// How far a connector has counted, by its stored offset.
+    pub fn offset(&self, name: &str) -> Result<Value> {
+        let offsets = self.ask("GET", &format!("/{name}/offsets"), &Value::Null)?;
+        Ok(offsets["offsets"][0]["offset"]["last"].clone())
+    }
+}
+
+/// Puts `Counter` where workers of the cluster in this folder look for plugins.
+pub fn compile_connector(folder: &Path) -> Result<()> {
+    let source = folder.join("Counter.java");
+    fs::write(&source, include_str!("Counter.java"))?;
+    let mut javac = Command::new("javac");
+    javac.arg("-cp").arg(format!("{}/*", kafka::jars()?.display()));
+    javac.arg("-d").arg(folder.join("plugins/counter")).arg(source);
+    clients::run(javac, b"").map(drop)
+}

@@ -1,0 +1,92 @@
+//! `cargo show exactly-once`: transactions under stock clients while nodes are killed, under Apache Kafka's tools, and beside it.
+
+mod applications;
+mod copier;
+mod kills;
+mod speed;
+mod tools;
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+
+use super::{Board, at_least};
+use crate::cases::transactions::{coordinator, epochs, hanging, keys, offsets, peers, reading, rights};
+use crate::cases::{produce, rolls};
+use crate::cluster::Cluster;
+use crate::conformance;
+
+/// How the names of the probes of transactions and of Produce begin.
+const PROBES: [&str; 10] = [
+    "txn/",
+    "produce/",
+    "producerid/",
+    "cluster/transaction",
+    "coordinator/find-transaction",
+    "coordinator/wrong-node-transactions",
+    "fetch/committed-and-aborted",
+    "fetch/open-transaction",
+    "fetch/produce-plain-while-transaction-open",
+    "fetch/transaction-limits-wait",
+];
+/// So many begin so.
+const PROBES_MIN: u64 = 79;
+
+/// Measures every row.
+pub fn show(board: &mut Board) {
+    kills::rows(board);
+    tools::rows(board);
+    board.row("probes", probes);
+    cases(board);
+    speed::rows(board);
+}
+
+fn probes() -> Result<String> {
+    let cluster = conformance::cluster()?.start()?;
+    let counts = conformance::check(&cluster.bootstrap(), &PROBES)?;
+    let (same, accepted, lines) = (counts.same, counts.accepted, counts.lines.join("\n"));
+    ensure!(
+        counts.differs + counts.not_served == 0,
+        "{} differ, {} not served\n{lines}",
+        counts.differs,
+        counts.not_served
+    );
+    at_least("probes", (same + accepted) as u64, PROBES_MIN)?;
+    Ok(format!("{same} the same, {accepted} accepted\n{lines}"))
+}
+
+fn cases(board: &mut Board) {
+    board.row("BC-010", || {
+        let builder = Cluster::builder().controllers(3).brokers(3);
+        rolls::leadership_returns(builder.set("auto.leader.rebalance.enable", false).start()?)
+    });
+    board.row("BC-063", || {
+        let expiration = Duration::from_secs(3);
+        let builder = Cluster::builder().set("producer.id.expiration.ms", expiration.as_millis());
+        produce::idle_producer(
+            &builder
+                .set("producer.id.expiration.check.interval.ms", 500)
+                .start()?,
+            expiration,
+        )
+    });
+    board.row("BC-065", reading::ends_at_an_open_transaction);
+    board.row("BC-106", || offsets::there_when_the_commit_returns(500, 50));
+    board.row("BC-107", epochs::outage_burns_none);
+    board.row("BC-109", || coordinator::many_ids_expire_together(50_000));
+    board.row("BC-110", coordinator::old_clients_hear_what_they_know);
+    board.row("BC-115", offsets::staged_ones_keep_their_group);
+    board.row("BC-116", offsets::later_in_the_log_wins);
+    board.row("BC-135", peers::old_coordinators_are_not_asked);
+    board.row("BC-160", hanging::found_and_aborted);
+    board.row("BC-166", || {
+        offsets::cleaned_up_to_an_open_transaction(100_000, 50)
+    });
+    board.row("last epoch", || {
+        epochs::last_one_leads_to_a_new_id(epochs::Ageing::Lived)
+    });
+    board.row("resumed commit", coordinator::commit_is_resumed);
+    board.row("two phases", keys::two_phases);
+    board.row("damaged .txnindex", reading::damaged_index_is_made_anew);
+    board.row("rights", rights::each_request_needs_its_own);
+}
