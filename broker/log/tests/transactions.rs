@@ -230,3 +230,43 @@ fn a_read_is_told_of_the_aborted_transactions_in_it_and_of_few_more() {
         assert!(told.len() <= inside.len() + 3, "from {from}: {told:?}");
     }
 }
+
+/// The marker's append failed at the index, with its transaction ended already: when it came again it ended none, and readers were
+/// given the aborted record.
+#[test]
+fn an_abort_is_told_to_readers_though_the_disk_has_no_room_for_its_index() {
+    let (disk, mut log) = fresh(LogConfig::default());
+    append(&mut log, &data(1, 0));
+    append(&mut log, &data(2, 0));
+    disk.set_names_full(true);
+    append_marker(&mut log, &marker(1, 0));
+    append_marker(&mut log, &marker(2, 0));
+    assert_eq!(
+        (aborted(&log, 0, 4), files(&disk, ".txnindex").len()),
+        (vec![(1, 0), (2, 1)], 0)
+    );
+
+    sync(&mut log);
+    assert_eq!(
+        log.recovery_point(),
+        Offset::ZERO,
+        "the records are safe, and the index is made again"
+    );
+
+    drop(log);
+    disk.crash(1);
+    let (mut log, _) = reopen(&disk, LogConfig::default(), recovering(0));
+    assert_eq!(aborted(&log, 0, 4), [(1, 0), (2, 1)]);
+    assert!(
+        log.close().is_err_and(|fault| fault.passes()),
+        "nothing is called safe without it"
+    );
+
+    disk.set_names_full(false);
+    log.close().unwrap().unwrap().run().unwrap();
+    let (log, report) = reopen(&disk, LogConfig::default(), clean());
+    assert_eq!(
+        (aborted(&log, 0, 4), report.rebuilt_aborted),
+        (vec![(1, 0), (2, 1)], 0)
+    );
+}

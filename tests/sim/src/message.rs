@@ -22,6 +22,9 @@ use metadata::ids::{
 };
 use partition_log::AbortedTransaction;
 
+/// The topic that transactions write to.
+pub const LEDGER: &str = "ledger";
+
 /// Somebody who takes part.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeId {

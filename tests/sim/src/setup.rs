@@ -15,6 +15,7 @@ use metadata::record::ConfigResource;
 use partition_log::{CleanupPolicy, LogConfig};
 
 use crate::broker::{CLUSTER, Config, GroupConfig};
+use crate::message::LEDGER;
 use crate::plan::Plan;
 use crate::quorum::{ELECTION_MAX, ELECTION_MIN};
 
@@ -53,9 +54,6 @@ pub fn log_config(config: &Config, image: &Image, topic: &str) -> LogConfig {
         ..broker.clone()
     }
 }
-
-/// The topic that transactions write to.
-pub const LEDGER: &str = "ledger";
 
 /// Whether a topic is one of those that plain producers and consumers use, and that may be deleted.
 #[must_use]

@@ -221,3 +221,22 @@ fn a_minimum_that_is_altered_while_nobody_leads_leaves_somebody_who_can() {
     };
     must_hold(500_111, &limits);
 }
+
+/// A follower's disk had no room for the index of aborted transactions. The marker came again and ended nothing any more, and
+/// readers of that replica were given the aborted record.
+#[test]
+fn an_abort_on_a_full_disk_is_told_to_readers() {
+    let limits = Limits {
+        faults: Some(vec![3, 9]),
+        safety_max: Some(Duration::from_millis(4_902)),
+        without: vec![
+            Extra::BitRot,
+            Extra::FailedSyncs,
+            Extra::StopAll,
+            Extra::Reassign,
+            Extra::Compaction,
+        ],
+        ..Limits::default()
+    };
+    must_hold(38, &limits);
+}

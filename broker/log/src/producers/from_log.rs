@@ -31,6 +31,11 @@ pub(crate) fn replay_from(
         let Some(start) = segment.find(from, segment.size()).map_err(fault)? else {
             continue;
         };
+        // A replay that fills one index passes the segments behind it too.
+        let index_from = segment
+            .aborted
+            .newest()?
+            .map_or(index_from, |entry| entry.last.next().max(index_from));
         let mut scanner = segment.scan(start.position, segment.size(), ReadAhead::Little)?;
         loop {
             let before = scanner.position();

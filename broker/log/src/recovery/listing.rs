@@ -8,7 +8,7 @@ use crate::errors::LogFault;
 use crate::files::{CLEANED, DELETED, LogHost, file_name, parse_file_name, remove_if_there};
 use crate::joints::JOINT;
 use crate::segment::FileSizes;
-use crate::segment::seals::SEALS;
+use crate::segment::seals::{self, SEALS, Seals};
 use crate::types::Offset;
 
 /// What a partition's directory holds, once it is tidy.
@@ -20,7 +20,16 @@ pub(super) struct Listing {
     /// Files that are not what their names say, as they are called now.
     pub set_aside: Vec<PathBuf>,
     /// There is a `txnindex-checkpoint`.
-    pub has_seals: bool,
+    has_seals: bool,
+}
+
+impl Listing {
+    pub(super) fn seals(&self, host: &LogHost, dir: &Path) -> Result<Seals, LogFault> {
+        match self.has_seals {
+            true => seals::read(host, dir),
+            false => Ok(Seals::new()),
+        }
+    }
 }
 
 /// Whether a segment's offset index exists (L-10).

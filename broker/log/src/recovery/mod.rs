@@ -26,15 +26,14 @@ use crate::errors::LogFault;
 use crate::files::{EPOCH_CHECKPOINT, LogHost, PARTITION_METADATA, read_text};
 use crate::log::{Active, AgeFrom, Bounds, Log, LogParts, Names};
 use crate::segment::Segment;
-use crate::segment::seals::{self, Seals};
 use crate::types::Offset;
 
 pub use self::report::{OpenReport, Opening, TailCut};
 
 impl Log {
     /// Opens the log in a directory, recovering it if need be (L-16 to L-21). On a full disk, too: what a start writes down is
-    /// made of the batches, and can be made again. Two logs need room: one without any segment, for a segment, and one in whose
-    /// checked segments transactions were aborted, for their index.
+    /// made of the batches, and can be made again. Two logs need room: one without any segment, for a segment, and one with a
+    /// damaged index of aborted transactions, for a new one.
     ///
     /// # Errors
     /// Faults of the disk. Damage behind the recovery point is no error: it is cut off and reported. `Damaged` means that
@@ -49,10 +48,7 @@ impl Log {
         let listing = list_and_tidy(host, dir)?;
         let epochs = read_text(host, &dir.join(EPOCH_CHECKPOINT))?.and_then(|t| checkpoint::parse_epochs(&t));
         let topic = read_text(host, &dir.join(PARTITION_METADATA))?.and_then(|t| checkpoint::parse_topic(&t));
-        let seals = match listing.has_seals {
-            true => seals::read(host, dir)?,
-            false => Seals::new(),
-        };
+        let seals = listing.seals(host, dir)?;
         let mut recovery = Recovery {
             host,
             dir,
@@ -71,13 +67,8 @@ impl Log {
         let (producers, snapshot_at) =
             recovery.producers(&listing.snapshots, log_start, checked_from, now)?;
 
-        let Recovery {
-            epochs,
-            segments,
-            log_end,
-            report,
-            ..
-        } = recovery;
+        let (segments, log_end) = (recovery.segments, recovery.log_end);
+        let (epochs, report) = (recovery.epochs, recovery.report);
         let high_watermark = opening.high_watermark.clamp(log_start, log_end);
         let recovery_point = opening.recover_from.unwrap_or(log_end).min(log_end);
         let active = Active::new(host, &config, age_of_last(&segments), now);

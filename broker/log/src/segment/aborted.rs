@@ -3,11 +3,11 @@
 //! ```text
 //! version i16 = 0 | producer id i64 | first offset i64 | last offset i64 (the marker) | last stable offset i64
 //! ```
-//! Entries stand in the order of their markers. Must not: exist for segments without aborted transactions.
+//! Entries stand in the order of their markers. One that the file cannot take just now stays in memory: its marker is in the
+//! log, and its producer has moved on. Must not: exist for segments without aborted transactions.
 
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use host::File;
 
@@ -41,34 +41,67 @@ pub(crate) struct Seal {
 #[derive(Debug)]
 pub(crate) struct AbortedIndex {
     file: LazyFile,
-    size_bytes: AtomicU64,
+    held: Mutex<Held>,
+}
+
+#[derive(Debug, Default)]
+struct Held {
+    /// So much is in the file.
+    written_bytes: u64,
+    /// What follows.
+    unwritten: Vec<u8>,
     /// Of as much as was asked for so far.
-    sealed: Mutex<Seal>,
+    sealed: Seal,
 }
 
 impl AbortedIndex {
     pub(crate) fn on_disk(file: LazyFile, size_bytes: u64) -> AbortedIndex {
+        let held = Held {
+            written_bytes: size_bytes / ENTRY_BYTES as u64 * ENTRY_BYTES as u64,
+            ..Held::default()
+        };
         AbortedIndex {
             file,
-            size_bytes: AtomicU64::new(size_bytes / ENTRY_BYTES as u64 * ENTRY_BYTES as u64),
-            sealed: Mutex::default(),
+            held: Mutex::new(held),
         }
     }
 
-    /// One that it has already is left out: a replay that fills one index passes the segments behind it too.
+    /// Fails only where the disk is broken.
     pub(crate) fn append(&self, entry: AbortedEntry) -> Result<(), LogFault> {
-        if self.newest()?.is_some_and(|newest| entry.last <= newest.last) {
+        self.held().unwritten.extend(entry.to_bytes());
+        match self.write_out() {
+            Err(fault) if fault.passes() => Ok(()),
+            written => written,
+        }
+    }
+
+    /// The file has every entry.
+    pub(super) fn write_out(&self) -> Result<(), LogFault> {
+        let mut held = self.held();
+        if held.unwritten.is_empty() {
             return Ok(());
         }
-        let at = self.size_bytes.load(Ordering::Acquire);
         let file = self.file.get_or_create()?;
         let fault = |e| LogFault::io("write to", self.file.path())(e);
-        if at == 0 {
+        if held.written_bytes == 0 {
             file.set_len(0).map_err(fault)?;
         }
-        file.write_at(&entry.to_bytes(), at).map_err(fault)?;
-        self.size_bytes.store(at + ENTRY_BYTES as u64, Ordering::Release);
+        file.write_at(&held.unwritten, held.written_bytes)
+            .map_err(fault)?;
+        held.written_bytes += std::mem::take(&mut held.unwritten).len() as u64;
         Ok(())
+    }
+
+    fn held(&self) -> MutexGuard<'_, Held> {
+        self.held.lock().expect("nobody panics while writing an index")
+    }
+
+    /// What its file holds, or will; without keeping it open.
+    pub(super) fn bytes(&self) -> Result<Vec<u8>, LogFault> {
+        let held = self.held();
+        let mut bytes = self.file.front(held.written_bytes as usize)?;
+        bytes.extend(&held.unwritten);
+        Ok(bytes)
     }
 
     pub(crate) fn entries(&self) -> Result<Vec<AbortedEntry>, LogFault> {
@@ -114,19 +147,19 @@ impl AbortedIndex {
 
     /// Of what it holds now. Only what has come since the last time is read.
     pub(crate) fn seal(&self) -> Result<Seal, LogFault> {
-        let mut sealed = self.sealed.lock().expect("nobody panics while reading an index");
+        let sealed = self.held().sealed;
         let size_bytes = self.size_bytes();
-        let more = self.bytes_at(sealed.size_bytes..size_bytes)?;
-        let crc = crc32c::crc32c_append(sealed.crc, &more);
-        *sealed = Seal { size_bytes, crc };
-        Ok(*sealed)
+        let crc = crc32c::crc32c_append(sealed.crc, &self.bytes_at(sealed.size_bytes..size_bytes)?);
+        let seal = Seal { size_bytes, crc };
+        self.held().sealed = seal;
+        Ok(seal)
     }
 
     fn count(&self) -> u64 {
         self.size_bytes() / ENTRY_BYTES as u64
     }
 
-    fn newest(&self) -> Result<Option<AbortedEntry>, LogFault> {
+    pub(crate) fn newest(&self) -> Result<Option<AbortedEntry>, LogFault> {
         let count = self.count();
         Ok(self.entries_at(count.saturating_sub(1)..count)?.pop())
     }
@@ -141,8 +174,16 @@ impl AbortedIndex {
 
     fn bytes_at(&self, range: Range<u64>) -> Result<Vec<u8>, LogFault> {
         let mut bytes = vec![0; usize::try_from(range.end - range.start).unwrap_or(0)];
-        if !bytes.is_empty() {
-            let read = self.file.get()?.read_exact_at(&mut bytes, range.start);
+        let in_file = {
+            let held = self.held();
+            let in_file = (held.written_bytes.clamp(range.start, range.end) - range.start) as usize;
+            let rest = &mut bytes[in_file..];
+            let from = range.start.saturating_sub(held.written_bytes) as usize;
+            rest.copy_from_slice(&held.unwritten[from..from + rest.len()]);
+            in_file
+        };
+        if 0 < in_file {
+            let read = self.file.get()?.read_exact_at(&mut bytes[..in_file], range.start);
             read.map_err(LogFault::io("read", self.file.path()))?;
         }
         Ok(bytes)
@@ -156,15 +197,16 @@ impl AbortedIndex {
             .iter()
             .take_while(|entry| entry.last < end)
             .count();
-        Ok(AbortedIndex::on_disk(
-            self.file.again(),
-            (kept * ENTRY_BYTES) as u64,
-        ))
+        let (size_bytes, held) = ((kept * ENTRY_BYTES) as u64, self.held());
+        let written_bytes = held.written_bytes.min(size_bytes);
+        let prefix = AbortedIndex::on_disk(self.file.again(), written_bytes);
+        prefix.held().unwritten = held.unwritten[..(size_bytes - written_bytes) as usize].to_vec();
+        Ok(prefix)
     }
 
     /// The file holds nothing behind its entries.
     pub(crate) fn cut_file(&self) -> Result<(), LogFault> {
-        let size = self.size_bytes.load(Ordering::Acquire);
+        let size = self.held().written_bytes;
         match self.file.get() {
             Err(LogFault::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => Ok(()),
             opened => opened?
@@ -175,6 +217,7 @@ impl AbortedIndex {
 
     /// Makes durable an index that was made anew below the recovery point, where no sync of the log looks.
     pub(crate) fn save(&self) -> Result<(), LogFault> {
+        self.write_out()?;
         self.cut_file()?;
         let synced = self.handle()?.map_or(Ok(()), |file| file.sync_data());
         synced.map_err(LogFault::io("sync", self.file.path()))
@@ -182,19 +225,16 @@ impl AbortedIndex {
 
     /// Writes anew what the file holds.
     pub(crate) fn write_again(&self) -> Result<(), LogFault> {
-        let entries = self.entries()?;
-        if entries.is_empty() {
-            return Ok(());
-        }
-        let bytes: Vec<u8> = entries.into_iter().flat_map(AbortedEntry::to_bytes).collect();
-        let file = self.file.get()?;
-        file.set_len(0)
-            .and_then(|()| file.write_at(&bytes, 0))
-            .map_err(LogFault::io("write to", self.file.path()))
+        let bytes = self.bytes_at(0..self.size_bytes())?;
+        let mut held = self.held();
+        (held.written_bytes, held.unwritten) = (0, bytes);
+        drop(held);
+        self.write_out()
     }
 
     pub(crate) fn handle(&self) -> Result<Option<Arc<dyn File>>, LogFault> {
-        match self.size_bytes.load(Ordering::Acquire) {
+        let written_bytes = self.held().written_bytes;
+        match written_bytes {
             0 => Ok(None),
             _ => self.file.get().map(Some),
         }
@@ -205,7 +245,8 @@ impl AbortedIndex {
     }
 
     pub(crate) fn size_bytes(&self) -> u64 {
-        self.size_bytes.load(Ordering::Acquire)
+        let held = self.held();
+        held.written_bytes + held.unwritten.len() as u64
     }
 
     pub(crate) fn release(&self) {

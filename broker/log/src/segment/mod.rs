@@ -340,7 +340,8 @@ impl Segment {
     pub(crate) fn write_indexes_out(&self) -> Result<(), LogFault> {
         let mut lookups = self.lookups_mut();
         lookups.offsets.write_out()?;
-        lookups.times.write_out()
+        lookups.times.write_out()?;
+        self.aborted.write_out()
     }
 
     /// Both indexes are wholly in their files and out of memory, and the last entry of the time index is the peak (L-7).
@@ -350,6 +351,7 @@ impl Segment {
         self.push_time(&mut lookups, peak)?;
         lookups.offsets.unload()?;
         lookups.times.unload()?;
+        self.aborted.write_out()?;
         lookups.tail = VecDeque::new();
         Ok(())
     }

@@ -54,7 +54,7 @@ impl Segment {
             (".index", lookups.offsets.bytes()?),
             (".timeindex", lookups.times.bytes()?),
         ];
-        let aborted = self.aborted.file().front(self.aborted.size_bytes() as usize)?;
+        let aborted = self.aborted.bytes()?;
         indexes.extend((!aborted.is_empty()).then_some((".txnindex", aborted)));
         Ok(indexes)
     }

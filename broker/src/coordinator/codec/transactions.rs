@@ -52,7 +52,8 @@ fn to_wire(value: &Transaction) -> TransactionLogValue {
     let status = (0..).zip(State::ALL).find(|(_, state)| *state == value.state);
     TransactionLogValue {
         producer_id: value.producer.id.0,
-        previous_producer_id: value.previous_id.map_or(NONE, |id| id.0),
+        // As in Kafka, one that had no other is its own.
+        previous_producer_id: value.previous_id.unwrap_or(value.producer.id).0,
         next_producer_id: value.next_id.map_or(NONE, |id| id.0),
         producer_epoch: value.producer.epoch,
         transaction_timeout_ms: value.timeout_ms,
@@ -77,7 +78,9 @@ fn from_wire(value: TransactionLogValue) -> Result<Transaction, i8> {
             id: ProducerId(value.producer_id),
             epoch: value.producer_epoch,
         },
-        previous_id: given(value.previous_producer_id).map(ProducerId),
+        previous_id: given(value.previous_producer_id)
+            .filter(|id| *id != value.producer_id)
+            .map(ProducerId),
         next_id: given(value.next_producer_id).map(ProducerId),
         last_epoch: None,
         timeout_ms: value.transaction_timeout_ms,

@@ -103,6 +103,8 @@ fn refused_of(asked: &[String], reply: &v1::CreateTopicsReply) -> Option<(Vec<St
         return Some((asked.to_vec(), refusal.message.clone()));
     }
     let refused = |topic: &v1::NewTopicResult| match &topic.result {
+        // Another broker was asked at the same time.
+        Some(Outcome::Refused(refusal)) if refusal.kind() == v1::RefusalKind::TopicExists => None,
         Some(Outcome::Refused(refusal)) => Some((topic.name.clone(), refusal.message.clone())),
         Some(Outcome::Made(_)) | None => None,
     };
@@ -115,5 +117,31 @@ fn few(names: &[String]) -> String {
     match names {
         [first, second, third, _, ..] => format!("{first}, {second}, {third} and {} more", names.len() - 3),
         few => few.join(", "),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_that_somebody_else_has_just_made_is_not_refused() {
+        let refused = |kind: v1::RefusalKind| {
+            let refusal = v1::Refusal {
+                kind: kind.into(),
+                ..Default::default()
+            };
+            let topic = v1::NewTopicResult {
+                name: OFFSETS.to_owned(),
+                result: Some(v1::new_topic_result::Result::Refused(refusal)),
+            };
+            let reply = v1::CreateTopicsReply {
+                topics: vec![topic],
+                ..Default::default()
+            };
+            refused_of(&[OFFSETS.to_owned()], &reply).is_some()
+        };
+        assert!(!refused(v1::RefusalKind::TopicExists));
+        assert!(refused(v1::RefusalKind::InvalidReplicationFactor));
     }
 }

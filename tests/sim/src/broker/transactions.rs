@@ -18,7 +18,9 @@ use super::posts::{Asked, Asker};
 use super::waits::{Errand, Place};
 use super::{Broker, Later, post_log};
 use crate::marks::Mark;
-use crate::message::{Ask, CallKey, ClientAnswer, ClientAsk, ClientError, NodeId, Stage, Told, Writer};
+use crate::message::{
+    Ask, CallKey, ClientAnswer, ClientAsk, ClientError, LEDGER, NodeId, Stage, Told, Writer,
+};
 use crate::node::{At, Output};
 
 /// How long another broker may take.
@@ -121,7 +123,7 @@ impl Broker {
 
     fn stage(&mut self, at: At, place: Place, stage: Stage, guard: Guard, out: &mut Vec<Output>) {
         let offset = CommittedOffset {
-            topic: crate::setup::LEDGER.into(),
+            topic: LEDGER.into(),
             topic_id: Some(stage.partition.topic),
             partition: stage.partition.index.0,
             offset: 0,

@@ -16,9 +16,8 @@ use super::transactor::group_of;
 use crate::chance::Chance;
 use crate::fact::{Fact, TransactionName};
 use crate::marks::Mark;
-use crate::message::{ClientAnswer, ClientAsk, Fetched, GroupAsk};
+use crate::message::{ClientAnswer, ClientAsk, Fetched, GroupAsk, LEDGER};
 use crate::node::{At, Input, Output, Process};
-use crate::setup::LEDGER;
 
 /// A decompressed batch of this simulation is far smaller.
 const BODY_BYTES_MAX: usize = 1 << 20;

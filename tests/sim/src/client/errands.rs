@@ -5,7 +5,7 @@ use std::time::Duration;
 use broker_core::coordinator::{self, Kind};
 use metadata::ids::{BrokerId, PartitionId};
 
-use super::Links;
+use super::links::Links;
 use crate::chance::Chance;
 use crate::message::{ClientAnswer, ClientAsk, NodeId, StreamKey, Word};
 use crate::node::{Input, Output};

@@ -15,7 +15,7 @@ use broker_core::shard::Unwritten;
 use bytes::Bytes;
 use metadata::ids::{BrokerId, PartitionId};
 
-use super::Links;
+use super::links::Links;
 use crate::chance::Chance;
 use crate::message::{ClientAnswer, ClientAsk, GroupAsk, NodeId, StreamKey, Word};
 use crate::node::{At, Input, Output, Process, Wish};

@@ -9,7 +9,7 @@ use metadata::ids::{BrokerId, PartitionId, ProducerId};
 use wire::batch::{BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
-use super::Links;
+use super::links::Links;
 use crate::chance::Chance;
 use crate::fact::Fact;
 use crate::message::{ClientAnswer, ClientAsk, ClientError, NodeId, StreamKey, Word};

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use metadata::ids::{BrokerId, PartitionId};
 use wire::batch::Batches;
 
-use super::Links;
+use super::links::Links;
 use crate::chance::Chance;
 use crate::marks::Mark;
 use crate::message::{ClientAnswer, ClientAsk, NodeId, StreamKey, Word};

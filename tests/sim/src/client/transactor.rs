@@ -22,9 +22,8 @@ use super::errands::{Errand, Errands};
 use crate::chance::Chance;
 use crate::fact::{Fact, TransactionName, TransactionPart};
 use crate::marks::Mark;
-use crate::message::{ClientAnswer, ClientAsk, ClientError, Stage, Writer};
+use crate::message::{ClientAnswer, ClientAsk, ClientError, LEDGER, Stage, Writer};
 use crate::node::{At, Input, Output, Process, Wish};
-use crate::setup::LEDGER;
 
 /// `transaction.timeout.ms`
 const TIMEOUT_MS: i32 = 2_000;
@@ -162,70 +161,15 @@ impl Transactor {
     }
 
     fn errand(&self, purpose: Task, wall_ms: i64) -> Option<Errand<Task>> {
-        let (id, version) = (self.id.clone(), self.manners.version);
-        let (ledger, group) = (self.errands.partitions(LEDGER), group_of(self.name.client));
-        let offsets = self.errands.place_of(Kind::Groups, &group)?;
-        let coordinator = self.errands.place_of(Kind::Transactions, id.as_str())?;
-        let writer = self.producer.map(|producer| Writer {
-            id: id.clone(),
-            producer,
-            version,
-        });
+        let offsets = self.errands.place_of(Kind::Groups, &group_of(self.name.client))?;
         let (to, ask) = match purpose {
-            Task::Init => {
-                let (timeout, expected) = (Timeout::After(TIMEOUT_MS), None);
+            Task::Write(part) => self.write(part, offsets, wall_ms)?,
+            _ => {
+                let coordinator = self.errands.place_of(Kind::Transactions, self.id.as_str())?;
                 (
                     coordinator,
-                    ClientAsk::Transaction(Request::Init(id, Init { timeout, expected })),
+                    ClientAsk::Transaction(self.request(purpose, offsets)),
                 )
-            }
-            Task::Add => {
-                let named = self.parts.iter().map(|part| match part {
-                    TransactionPart::Record(index) => (LEDGER.into(), *index),
-                    TransactionPart::Offset => (OFFSETS.into(), offsets.index.0),
-                });
-                let (producer, partitions, adding) = (self.producer?, named.collect(), Adding::Adds(version));
-                (
-                    coordinator,
-                    ClientAsk::Transaction(Request::Add(
-                        id,
-                        Add {
-                            producer,
-                            partitions,
-                            adding,
-                        },
-                    )),
-                )
-            }
-            Task::End(decision) => {
-                let producer = self.producer?;
-                (
-                    coordinator,
-                    ClientAsk::Transaction(Request::End(
-                        id,
-                        End {
-                            producer,
-                            decision,
-                            version,
-                        },
-                    )),
-                )
-            }
-            Task::Write(TransactionPart::Offset) => {
-                let (writer, partition, commit) = (writer?, ledger[0], self.name.to_string());
-                (
-                    offsets,
-                    ClientAsk::Stage(Box::new(Stage {
-                        writer,
-                        group,
-                        partition,
-                        commit,
-                    })),
-                )
-            }
-            Task::Write(TransactionPart::Record(index)) => {
-                let partition = *ledger.get(usize::try_from(index).ok()?)?;
-                (partition, self.produce(partition, writer?, wall_ms))
             }
         };
         Some(Errand {
@@ -234,6 +178,65 @@ impl Transactor {
             strays: false,
             ask,
         })
+    }
+
+    fn request(&self, task: Task, offsets: PartitionId) -> Request {
+        let (id, version) = (self.id.clone(), self.manners.version);
+        let Some(producer) = self.producer else {
+            let (timeout, expected) = (Timeout::After(TIMEOUT_MS), None);
+            return Request::Init(id, Init { timeout, expected });
+        };
+        if let Task::End(decision) = task {
+            return Request::End(
+                id,
+                End {
+                    producer,
+                    decision,
+                    version,
+                },
+            );
+        }
+        let named = self.parts.iter().map(|part| match part {
+            TransactionPart::Record(index) => (LEDGER.into(), *index),
+            TransactionPart::Offset => (OFFSETS.into(), offsets.index.0),
+        });
+        let (partitions, adding) = (named.collect(), Adding::Adds(version));
+        Request::Add(
+            id,
+            Add {
+                producer,
+                partitions,
+                adding,
+            },
+        )
+    }
+
+    fn write(
+        &self,
+        part: TransactionPart,
+        offsets: PartitionId,
+        wall_ms: i64,
+    ) -> Option<(PartitionId, ClientAsk)> {
+        let ledger = self.errands.partitions(LEDGER);
+        let writer = Writer {
+            id: self.id.clone(),
+            producer: self.producer?,
+            version: self.manners.version,
+        };
+        if let TransactionPart::Record(index) = part {
+            let partition = *ledger.get(usize::try_from(index).ok()?)?;
+            return Some((partition, self.produce(partition, writer, wall_ms)));
+        }
+        let (group, partition, commit) = (group_of(self.name.client), ledger[0], self.name.to_string());
+        Some((
+            offsets,
+            ClientAsk::Stage(Box::new(Stage {
+                writer,
+                group,
+                partition,
+                commit,
+            })),
+        ))
     }
 
     /// Its key is that of no other record: compaction may take only what is aborted.

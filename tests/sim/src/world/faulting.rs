@@ -463,19 +463,14 @@ impl World {
 
     /// Takes note of what concerns the world itself.
     pub(super) fn notice(&mut self, fact: &Fact) {
-        let image = match fact {
-            Fact::Committed { image, .. } => image,
-            Fact::Appended { .. } => {
-                self.appended_at = self.now;
-                return;
-            }
+        match fact {
+            Fact::Committed { image, .. } => self.notice_image(image),
+            Fact::Appended { .. } => self.appended_at = self.now,
             Fact::Keyed { partition, .. } => {
                 self.compacted.insert(*partition);
-                return;
             }
             Fact::OffsetAppended { by, commit, .. } => {
                 self.offsets_by.insert(commit.clone(), by.broker);
-                return;
             }
             Fact::OffsetTold {
                 by,
@@ -489,10 +484,12 @@ impl World {
                 {
                     self.marks.reached(Mark::OffsetReadBackElsewhere);
                 }
-                return;
             }
-            _ => return,
-        };
+            _ => {}
+        }
+    }
+
+    fn notice_image(&mut self, image: &Arc<Image>) {
         if image.next_offset <= self.newest.next_offset {
             return;
         }

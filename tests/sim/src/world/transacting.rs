@@ -8,7 +8,7 @@ use metadata::image::Image;
 use super::{Slot, World};
 use crate::client::{Auditor, Party, Transactor};
 use crate::fact::Fact;
-use crate::setup::LEDGER;
+use crate::message::LEDGER;
 
 /// What is committed is in every answer that comes so much later, once everything has healed.
 const TOLD_WITHIN: Duration = Duration::from_millis(200);
