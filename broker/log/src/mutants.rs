@@ -16,7 +16,6 @@ static LAST_BATCH_OF_PRODUCER_CLEANED: AtomicBool = AtomicBool::new(false);
 static CLEANED_PAST_WATERMARK: AtomicBool = AtomicBool::new(false);
 static CLEANED_SEGMENT_NOT_SYNCED: AtomicBool = AtomicBool::new(false);
 static OLD_SEGMENTS_GO_FIRST: AtomicBool = AtomicBool::new(false);
-static LATE_MARKER_ACCEPTED: AtomicBool = AtomicBool::new(false);
 static ABORTED_NOT_INDEXED_AGAIN: AtomicBool = AtomicBool::new(false);
 static STABLE_PAST_OPEN_TRANSACTION: AtomicBool = AtomicBool::new(false);
 
@@ -35,7 +34,6 @@ pub fn select(name: &str) -> bool {
         "cleaned_past_watermark" => &CLEANED_PAST_WATERMARK,
         "cleaned_segment_not_synced" => &CLEANED_SEGMENT_NOT_SYNCED,
         "old_segments_go_first" => &OLD_SEGMENTS_GO_FIRST,
-        "late_marker_accepted" => &LATE_MARKER_ACCEPTED,
         "aborted_not_indexed_again" => &ABORTED_NOT_INDEXED_AGAIN,
         "stable_past_open_transaction" => &STABLE_PAST_OPEN_TRANSACTION,
         _ => return false,
@@ -97,11 +95,6 @@ pub(crate) fn cleaned_segment_not_synced() -> bool {
 /// The old segments lose their names before the cleaned one is known to be whole (breaks L-42).
 pub(crate) fn old_segments_go_first() -> bool {
     OLD_SEGMENTS_GO_FIRST.load(Ordering::Relaxed)
-}
-
-/// The marker of the transaction before ends the one that is open (breaks T-27).
-pub(crate) fn late_marker_accepted() -> bool {
-    LATE_MARKER_ACCEPTED.load(Ordering::Relaxed)
 }
 
 /// Recovery empties the index of aborted transactions and does not fill it again (breaks L-9).

@@ -136,6 +136,13 @@ spec:
           annotations:
             summary: "A compacted log of {{ $labels.pod }} cannot be cleaned, and grows."
             description: "Explained by: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+        - alert: MillraceTransactionLate
+          expr: 'sum by (pod) (kafka_server_replicamanager_partitionswithlatetransactionscount{namespace="millrace",millrace_cluster="millrace"}) > 0'
+          for: 1m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "A transaction at {{ $labels.pod }} is open for longer than any timeout, and readers of committed records wait for it."
+            description: "Explained by: kubectl -n millrace exec {{ $labels.pod }} -- millrace status"
         - alert: MillraceControllerDiskFull
           expr: 'millrace_controller_metadata_disk_state{namespace="millrace",millrace_cluster="millrace"} > 0'
           for: 1m

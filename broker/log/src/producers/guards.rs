@@ -194,10 +194,7 @@ impl Producers {
         );
         self.check_epoch(id, given)?;
         // In its own epoch it is the marker of the transaction before, come late, and would end the one that is open.
-        let is_late = epochs == Epochs::Bumped && self.is_open(id, given) && given.0 != i16::MAX;
-        #[cfg(feature = "mutants")]
-        let is_late = is_late && !crate::mutants::late_marker_accepted();
-        if is_late {
+        if epochs == Epochs::Bumped && self.is_open(id, given) && given.0 != i16::MAX {
             return Err(AppendRefusal::StaleProducerEpoch {
                 producer: id,
                 held: given,

@@ -9,8 +9,12 @@ mod tools;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use sim::hunt::{Order, hunt};
+use sim::marks::Mark;
+use sim::plan::Limits;
 
-use super::{Board, at_least};
+use super::sim::{line_of, no_failure};
+use super::{Board, at_least, mutants};
 use crate::cases::transactions::{coordinator, epochs, hanging, keys, offsets, peers, reading, rights};
 use crate::cases::{produce, rolls};
 use crate::cluster::Cluster;
@@ -32,12 +36,24 @@ const PROBES: [&str; 10] = [
 /// So many begin so.
 const PROBES_MIN: u64 = 79;
 
+const MUTANTS: [&str; 8] = [
+    "markers_before_decision",
+    "prepared_completed_unmarked",
+    "failed_marker_counts_as_written",
+    "fence_keeps_epoch",
+    "transaction_answered_before_written",
+    "aborted_offsets_count",
+    "aborted_not_indexed_again",
+    "stable_past_open_transaction",
+];
+
 /// Measures every row.
 pub fn show(board: &mut Board) {
     kills::rows(board);
     tools::rows(board);
     board.row("probes", probes);
     cases(board);
+    simulated(board);
     speed::rows(board);
 }
 
@@ -89,4 +105,43 @@ fn cases(board: &mut Board) {
     board.row("two phases", keys::two_phases);
     board.row("damaged .txnindex", reading::damaged_index_is_made_anew);
     board.row("rights", rights::each_request_needs_its_own);
+}
+
+fn simulated(board: &mut Board) {
+    board.row("sim made-up aborted read", || {
+        line_of("--lib a_read_of_what_nobody_has_committed", " 1 passed")
+    });
+    board.row("sim made-up torn transaction", || {
+        line_of("--lib a_transaction_that_counts_in_part", " 1 passed")
+    });
+    board.row("sim with all faults", seeds);
+    for mutant in mutants::ALL.iter().filter(|it| MUTANTS.contains(&it.name)) {
+        mutants::rows(board, std::slice::from_ref(mutant));
+    }
+}
+
+/// Half of them have transactions, and each rare branch of those must be reached often.
+fn seeds() -> Result<String> {
+    let found = hunt(&Order {
+        first: 1,
+        count: 300,
+        until: None,
+        jobs: 2,
+        limits: Limits::default(),
+    });
+    no_failure(&found)?;
+    let marks = [
+        Mark::TransactionTimedOut,
+        Mark::ProducerFenced,
+        Mark::NotInTransaction,
+        Mark::MarkerSentAgain,
+        Mark::AbortedPassedOver,
+        Mark::OffsetUnstable,
+    ];
+    let reached = marks.into_iter().map(|mark| {
+        let count = at_least(mark.name(), found.marks.count(mark), 100)?;
+        Ok(format!("{} {count}", mark.name()))
+    });
+    let reached = reached.collect::<Result<Vec<_>>>()?.join(", ");
+    Ok(format!("{} seeds: {reached}", found.runs.len()))
 }

@@ -175,6 +175,18 @@ pub const ALL: &[Mutant] = &[
     of_cleaner("cleaned_past_watermark", "the newest value of each key is kept"),
     of_cleaner("cleaned_segment_not_synced", "what is committed can be read"),
     of_cleaner("old_segments_go_first", "the newest value of each key is kept"),
+    seen("markers_before_decision", MANY, "atomic across partitions"),
+    seen("prepared_completed_unmarked", MANY, "convergence after healing"),
+    seen("failed_marker_counts_as_written", FEW, "no aborted read"),
+    seen("fence_keeps_epoch", FEW, "atomic across partitions"),
+    seen(
+        "transaction_answered_before_written",
+        FEW,
+        "atomic across partitions",
+    ),
+    seen("aborted_offsets_count", FEW, "no aborted read"),
+    seen("aborted_not_indexed_again", FEW, "no aborted read"),
+    seen("stable_past_open_transaction", FEW, "no aborted read"),
     tested(
         "two_changes_at_once",
         QUORUM,
