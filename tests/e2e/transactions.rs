@@ -1,6 +1,8 @@
 //! Transactions, and what `read_committed` sees of them. Stock clients under kills are `cargo show exactly-once`.
 
-use tests::cases::transactions::{coordinator, epochs, hanging, keys, offsets, peers, reading, rights};
+use tests::cases::transactions::{
+    coordinator, epochs, hanging, keys, metrics, offsets, peers, reading, rights,
+};
 
 #[test]
 fn bc_065_read_committed_ends_at_an_open_transaction_at_leader_and_follower() {
@@ -80,6 +82,11 @@ fn each_request_needs_its_own_right() {
 #[test]
 fn timeouts_are_limited_and_looked_for_as_told() {
     keys::timeouts().unwrap();
+}
+
+#[test]
+fn metrics_tell_what_happens() {
+    metrics::tell_what_happens().unwrap();
 }
 
 #[test]

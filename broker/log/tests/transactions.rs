@@ -163,7 +163,7 @@ fn with_many_aborts() -> (host::SimDisk, LogConfig, Vec<(i64, i64)>) {
     }
     let all = aborted(&log, 0, 2_000);
     assert_eq!((all.len(), files(&disk, ".txnindex").len()), (1_000, 3));
-    log.close().unwrap().unwrap().run().unwrap();
+    let _synced = log.close().unwrap().unwrap().run().unwrap();
     (disk, config, all)
 }
 
@@ -263,7 +263,7 @@ fn an_abort_is_told_to_readers_though_the_disk_has_no_room_for_its_index() {
     );
 
     disk.set_names_full(false);
-    log.close().unwrap().unwrap().run().unwrap();
+    let _synced = log.close().unwrap().unwrap().run().unwrap();
     let (log, report) = reopen(&disk, LogConfig::default(), clean());
     assert_eq!(
         (aborted(&log, 0, 4), report.rebuilt_aborted),

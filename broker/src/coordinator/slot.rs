@@ -111,8 +111,8 @@ impl Slot {
     fn tell(&self, notice: Notice) {
         let counts = &self.metrics.transactions;
         match notice {
-            Notice::Decided(Decision::Commit) => drop(counts.committed.inc()),
-            Notice::Decided(Decision::Abort) => drop(counts.aborted.inc()),
+            Notice::Decided(Decision::Commit) => counts.committed.inc(),
+            Notice::Decided(Decision::Abort) => counts.aborted.inc(),
             Notice::TimedOut(id, timeout_ms) => {
                 counts.timed_out.inc();
                 warn!(

@@ -34,7 +34,7 @@ struct Replicas {
 }
 
 impl Replicas {
-    /// A transaction is late that has not written since `late_before_ms`.
+    /// A transaction is late that held readers up before `late_before_ms`.
     fn count(&mut self, hosted: &Hosted, late_before_ms: i64) {
         let seen = hosted.seen.load();
         let state = &seen.assignment.state;
@@ -48,7 +48,7 @@ impl Replicas {
             Serving::Leader { .. } => {
                 let led = Led::of(&seen.assignment);
                 self.led += 1;
-                self.late += usize::from(hosted.open_written_ms.load(Ordering::Relaxed) < late_before_ms);
+                self.late += usize::from(hosted.held_since_ms.load(Ordering::Relaxed) < late_before_ms);
                 self.under_replicated += usize::from(led.is_under_replicated);
                 self.under_min += usize::from(led.is_under_min);
                 self.at_min += usize::from(led.is_at_min);

@@ -46,8 +46,8 @@ pub struct Hosted {
     pub lag: AtomicU64,
     /// How many producers its log remembered a moment ago.
     pub producers: AtomicUsize,
-    /// When its oldest open transaction last wrote, in ms since 1970; the largest number if there is none.
-    pub open_written_ms: AtomicI64,
+    /// Since when one open transaction has held its readers up, in ms since 1970; the largest number if there is none.
+    pub held_since_ms: AtomicI64,
 }
 
 impl Hosted {

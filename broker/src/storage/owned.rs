@@ -62,6 +62,8 @@ pub struct Owned {
     sync_again: Option<Moment>,
     /// Up to here it was handed over to be synced when it fell idle.
     put_away_at: partition_log::Offset,
+    /// Where the oldest open transaction began when last looked at.
+    oldest_open: Option<partition_log::Offset>,
 }
 
 impl Owned {

@@ -176,11 +176,22 @@ impl Connection {
         &mut self,
         version: i16,
         who: &Identity,
-        (topic, index): Place<'_>,
+        place: Place<'_>,
         (sequence, values): (i32, &[&str]),
     ) -> Result<ErrorCode> {
         let values: Vec<&[u8]> = values.iter().map(|value| value.as_bytes()).collect();
-        let mut batch = Batch::of(&values).from_producer(who.id, who.epoch, sequence);
+        self.produce_batch_as(version, who, place, (sequence, Batch::of(&values)))
+    }
+
+    /// The same with a batch of the caller's making.
+    pub fn produce_batch_as(
+        &mut self,
+        version: i16,
+        who: &Identity,
+        (topic, index): Place<'_>,
+        (sequence, batch): (i32, Batch),
+    ) -> Result<ErrorCode> {
+        let mut batch = batch.from_producer(who.id, who.epoch, sequence);
         batch.attributes = TRANSACTIONAL;
         let records = Bytes::from(batch.bytes()).into();
         let request = produce::ProduceRequest {

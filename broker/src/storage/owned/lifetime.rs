@@ -70,7 +70,7 @@ impl Owned {
             traffic,
             lag: AtomicU64::new(0),
             producers: 0.into(),
-            open_written_ms: i64::MAX.into(),
+            held_since_ms: i64::MAX.into(),
         });
         if shared.partitions.insert(Arc::clone(&hosted)) {
             info!(partition = %hosted.name, "the log is open now: its partition is served here again");
@@ -93,6 +93,7 @@ impl Owned {
             not_synced_since: None,
             sync_again: None,
             put_away_at: partition_log::Offset::ZERO,
+            oldest_open: None,
         };
         owned.publish_watermark(facts.watermark);
         owned.carry_out(shared, waits, effects);

@@ -84,7 +84,7 @@ impl Owned {
             let effects = self.replica.tick(now);
             self.carry_out(shared, waits, effects);
         }
-        self.publish_producers();
+        self.publish_producers(shared);
         if !self.files_are_open && self.log.holds_files() {
             // Somebody read.
             self.used(shared);

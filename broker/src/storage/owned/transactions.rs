@@ -25,10 +25,14 @@ impl Owned {
     }
 
     /// Tells those who look at metrics.
-    pub(super) fn publish_producers(&self) {
-        let oldest = self.log.open_transactions().next();
-        let written_ms = oldest.map_or(i64::MAX, |producer| producer.last_timestamp);
-        self.hosted.open_written_ms.store(written_ms, Ordering::Relaxed);
+    pub(super) fn publish_producers(&mut self, shared: &Shared) {
+        let oldest = self.log.open_transactions().next().and_then(|it| it.open_from);
+        if self.oldest_open != oldest {
+            self.oldest_open = oldest;
+            // Not the time of its records, which may be that of events long past.
+            let since_ms = oldest.map_or(i64::MAX, |_| shared.wall().0);
+            self.hosted.held_since_ms.store(since_ms, Ordering::Relaxed);
+        }
         self.hosted
             .producers
             .store(self.log.producer_count(), Ordering::Relaxed);

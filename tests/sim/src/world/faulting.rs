@@ -476,14 +476,12 @@ impl World {
                 by,
                 commit: Some(commit),
                 ..
-            } => {
-                if self
-                    .offsets_by
-                    .get(commit)
-                    .is_some_and(|other| *other != by.broker)
-                {
-                    self.marks.reached(Mark::OffsetReadBackElsewhere);
-                }
+            } if self
+                .offsets_by
+                .get(commit)
+                .is_some_and(|other| *other != by.broker) =>
+            {
+                self.marks.reached(Mark::OffsetReadBackElsewhere);
             }
             _ => {}
         }

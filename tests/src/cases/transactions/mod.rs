@@ -4,6 +4,7 @@ pub mod coordinator;
 pub mod epochs;
 pub mod hanging;
 pub mod keys;
+pub mod metrics;
 pub mod offsets;
 pub mod peers;
 pub mod reading;
