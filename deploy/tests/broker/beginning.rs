@@ -143,7 +143,7 @@ fn a_broker_that_is_asked_to_stop_marks_its_directory_clean() {
 
     assert_eq!(ended.status.code(), Some(0));
     let mark = std::fs::read_to_string(&mark).unwrap();
-    assert!(mark.contains("\"brokerEpoch\":3"), "{mark}");
+    assert!(mark.contains("\"brokerEpoch\":4"), "{mark}");
 }
 
 /// A figure of the line that a broker ends with.
@@ -175,7 +175,7 @@ fn a_broker_that_is_asked_to_stop_twice_waits_no_longer_and_still_ends_in_order(
         "{said}"
     );
     let mark = std::fs::read_to_string(broker.data().join(".kafka_cleanshutdown")).unwrap();
-    assert!(mark.contains("\"brokerEpoch\":3"), "{mark}");
+    assert!(mark.contains("\"brokerEpoch\":4"), "{mark}");
 }
 
 /// R1.27, R1.16: brokers whose controllers were gone waited for them five minutes.
@@ -195,7 +195,7 @@ fn a_broker_that_no_controller_answers_stops_after_a_session_timeout_and_in_orde
     assert!(said.contains("cause=NoControllerAnswers"), "{said}");
     assert!(1500 <= figure(&said, "took_ms"), "{said}");
     let mark = std::fs::read_to_string(broker.data().join(".kafka_cleanshutdown")).unwrap();
-    assert!(mark.contains("\"brokerEpoch\":3"), "{mark}");
+    assert!(mark.contains("\"brokerEpoch\":4"), "{mark}");
 }
 
 /// Everything is stopped at once, as when a machine shuts down. Brokers waited a session timeout for controllers that were
@@ -221,11 +221,11 @@ fn a_broker_that_is_stopped_before_it_is_registered_leaves_the_mark_that_it_foun
 
     let (first, status) = ended.again_without_an_answer();
     assert_eq!(status.code(), Some(0));
-    assert_eq!((first.previous_epoch, first.unserved.len()), (Some(3), 0));
+    assert_eq!((first.previous_epoch, first.unserved.len()), (Some(4), 0));
 
     let (second, status) = ended.again_without_an_answer();
     assert_eq!(status.code(), Some(0));
-    assert_eq!(second.previous_epoch, Some(3));
+    assert_eq!(second.previous_epoch, Some(4));
     assert_eq!(second.unserved, std::slice::from_ref(&first.incarnation));
 
     let (third, _) = ended.again_without_an_answer();

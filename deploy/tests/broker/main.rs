@@ -12,4 +12,5 @@ mod protected;
 mod quotas;
 mod rights;
 mod rights_table;
+mod rights_transactions;
 mod stays;

@@ -25,6 +25,7 @@ use crate::protected::{Keys, SAFE};
 use crate::rights_table::{
     Need, ROWS, Row, TRANSACTION, Target, Without, commit, coordinator, creation, rule, say,
 };
+use crate::rights_transactions;
 
 const HERE: Target = Target {
     topic: "orders",
@@ -79,6 +80,19 @@ fn with_group(admin: &mut Peer) {
         say(admin, 4, &coordinator(0, HERE.group))
     });
     until_accepted("the first commit", || say(admin, 8, &commit(&HERE)));
+}
+
+/// The id is known to its coordinator when this returns.
+fn with_transactional_id(admin: &mut Peer) {
+    until_accepted("the id's coordinator", || {
+        say(admin, 4, &coordinator(1, TRANSACTION))
+    });
+    let request = InitProducerIdRequest {
+        transactional_id: Some(TRANSACTION.into()),
+        transaction_timeout_ms: 60_000,
+        ..Default::default()
+    };
+    until_accepted("its producer", || say(admin, 4, &request));
 }
 
 /// Asks again while there is no coordinator yet.
@@ -148,10 +162,16 @@ fn each_api_asks_for_the_rights_in_its_row_and_shows_nobody_what_is_hidden() {
     let (keys, controller) = (Keys::new(), Controller::start());
     let voters = format!("controller.quorum.voters=101@127.0.0.1:{}", controller.port);
     let mut sets = SETTINGS.to_vec();
-    sets.push(&voters);
+    sets.extend([
+        voters.as_str(),
+        "transaction.state.log.num.partitions=1",
+        "transaction.state.log.replication.factor=1",
+        "transaction.state.log.min.isr=1",
+    ]);
     let broker = keys.broker(&sets);
     let mut admin = broker.connect();
-    let rules = ROWS.iter().enumerate().flat_map(|(at, row)| {
+    let rows: Vec<&Row> = rights_transactions::ROWS.iter().chain(ROWS).collect();
+    let rules = rows.iter().enumerate().flat_map(|(at, row)| {
         let lacking = (0..row.needs.len()).map(Some);
         let users = std::iter::once(None).chain(lacking);
         users.flat_map(move |lacks| {
@@ -165,16 +185,17 @@ fn each_api_asks_for_the_rights_in_its_row_and_shows_nobody_what_is_hidden() {
     assert!(made.results.iter().all(|rule| rule.error_code == ErrorCode::NONE));
     create(&mut admin, HERE.topic);
     with_group(&mut admin);
+    with_transactional_id(&mut admin);
     let answer = admin.ask(0, &ApiVersionsRequest::default());
     for api in answer.api_keys {
-        let has_row = ROWS.iter().any(|row| row.api.code() == api.api_key);
+        let has_row = rows.iter().any(|row| row.api.code() == api.api_key);
         assert!(
             has_row,
             "API {} is served and has no row in rights_table.rs",
             api.api_key
         );
     }
-    let wrong = ROWS.iter().enumerate().flat_map(|(at, row)| {
+    let wrong = rows.iter().enumerate().flat_map(|(at, row)| {
         let ask = |name: &str, target: &Target| {
             let mut peer = as_user(&broker, &keys.client(Some(name)));
             (row.ask)(&mut peer, target)

@@ -80,11 +80,11 @@ pub struct Row {
 
 type Ask = fn(&mut Peer, &Target) -> String;
 
-const fn row(api: ApiKey, needs: &'static [Need], ask: Ask) -> Row {
+pub const fn row(api: ApiKey, needs: &'static [Need], ask: Ask) -> Row {
     Row { api, needs, ask }
 }
 
-const fn on_topic(operation: Operation) -> Need {
+pub const fn on_topic(operation: Operation) -> Need {
     Need {
         operation,
         resource_type: Topic,
@@ -92,7 +92,7 @@ const fn on_topic(operation: Operation) -> Need {
     }
 }
 
-const fn on_group(operation: Operation) -> Need {
+pub const fn on_group(operation: Operation) -> Need {
     Need {
         operation,
         resource_type: Group,
@@ -100,7 +100,7 @@ const fn on_group(operation: Operation) -> Need {
     }
 }
 
-const fn on_cluster(operation: Operation) -> Need {
+pub const fn on_cluster(operation: Operation) -> Need {
     Need {
         operation,
         resource_type: Cluster,
@@ -108,7 +108,7 @@ const fn on_cluster(operation: Operation) -> Need {
     }
 }
 
-const fn on_transaction(operation: Operation) -> Need {
+pub const fn on_transaction(operation: Operation) -> Need {
     Need {
         operation,
         resource_type: TransactionalId,
@@ -116,7 +116,7 @@ const fn on_transaction(operation: Operation) -> Need {
     }
 }
 
-const fn to_see(resource_type: ResourceType) -> Need {
+pub const fn to_see(resource_type: ResourceType) -> Need {
     Need {
         operation: Describe,
         resource_type,
