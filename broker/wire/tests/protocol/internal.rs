@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use wire::internal::{
     self, GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue, RecordKey, RecordPart,
+    TransactionLogKey,
 };
 
 use crate::dice::Dice;
@@ -44,7 +45,8 @@ fn every_version_of_a_record_is_read_and_written_back_to_the_same_bytes() {
     let kinds = samples::record_kinds();
     compare::<OffsetCommitKey>(&kinds);
     compare::<GroupMetadataKey>(&kinds);
-    assert_eq!(kinds.len(), 2, "every kind is compared");
+    compare::<TransactionLogKey>(&kinds);
+    assert_eq!(kinds.len(), 3, "every kind is compared");
 }
 
 #[test]

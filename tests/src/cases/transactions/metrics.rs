@@ -34,7 +34,7 @@ pub fn tell_what_happens() -> Result<()> {
     expect(
         "without its partition",
         unannounced,
-        &[ErrorCode::INVALID_TXN_STATE],
+        &[ErrorCode::TRANSACTION_ABORTABLE],
     )?;
     shows(NOT_VERIFIED, 1.0)?;
 
