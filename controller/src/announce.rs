@@ -4,8 +4,6 @@
 use metadata::delta::Delta;
 use metadata::image::Image;
 
-use crate::election::Election;
-
 /// Tells what a committed batch changed in brokers and topics.
 pub fn changes(before: &Image, delta: &Delta) {
     for (broker, after) in &delta.brokers {
@@ -47,12 +45,7 @@ pub fn changes(before: &Image, delta: &Delta) {
     if 0 < leaders_changed {
         tracing::info!(partitions = leaders_changed, "leaders changed");
     }
-    for (id, change) in &delta.partitions {
-        if Election::of(change) == Some(Election::Unclean)
-            && let (Some(topic), Some(leader)) = (before.topics.get(&id.topic), change.after.leader)
-        {
-            let partition = format!("{}-{}", topic.name, id.index.0);
-            tracing::warn!(%partition, %leader, "unclean leader election: what this replica lacks is lost");
-        }
+    for (feature, level) in &delta.features {
+        tracing::info!(feature, level, "feature finalised");
     }
 }

@@ -18,6 +18,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use host::Clock;
 use metadata::dump::{DumpHeader, dump};
+use metadata::finalising::is_lowered;
 use metadata::ids::{MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::record::Record;
@@ -27,6 +28,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
 
 use crate::announce;
+use crate::history::History;
 use crate::inbox::{Answer, Asking, Input, moment};
 use crate::metrics::ControllerMetrics;
 use crate::published::Published;
@@ -41,6 +43,7 @@ pub struct Shell {
     quorum: Arc<Quorum>,
     clock: Arc<dyn Clock>,
     published: Arc<Published>,
+    history: History,
     active: watch::Sender<Option<Term>>,
     quarantine: Arc<Mutex<Option<String>>>,
     metrics: Arc<ControllerMetrics>,
@@ -59,6 +62,8 @@ pub struct Shell {
 pub struct Outlets {
     /// The committed state.
     pub published: Arc<Published>,
+    /// Its past.
+    pub history: History,
     /// The term in which this node is active.
     pub active: watch::Sender<Option<Term>>,
     /// Why replay stopped, if it did.
@@ -75,6 +80,7 @@ impl Shell {
             quorum,
             clock,
             published: outlets.published,
+            history: outlets.history,
             active: outlets.active,
             quarantine: outlets.quarantine,
             metrics: outlets.metrics,
@@ -160,11 +166,13 @@ impl Shell {
                     })
                     .await;
                     self.published.replace(Arc::new(image));
+                    self.history.stands_at(self.published.image());
                 }
                 Err(why) => self.quarantined(&why),
             },
             Committed::Capture(asked) => {
                 let image = self.published.image();
+                self.history.stands_at(image.clone());
                 // Whoever asked may have been cancelled.
                 let _ = asked.send(Box::new(move || dump_of(&image)));
             }
@@ -293,6 +301,13 @@ impl Shell {
                 let silent_ms = silent.as_millis();
                 tracing::info!(%broker, %epoch, silent_ms, ?cause, "broker given up");
             }
+            Effect::ElectedUncleanly(survey) => {
+                self.metrics
+                    .given_up
+                    .inc_by(survey.given_up().unwrap_or(0).unsigned_abs());
+                let (partition, leader) = (&survey.name, survey.chosen.map(|id| id.0));
+                tracing::warn!(%partition, leader, "unclean leader election: {survey}");
+            }
             Effect::DecisionFailed { command, message } => {
                 self.metrics.errors.inc();
                 tracing::error!(?command, message, "a decision failed, its command was refused");
@@ -339,6 +354,18 @@ impl Shell {
                     self.metrics.applied(&published.delta);
                     announce::changes(&self.published.image(), &published.delta);
                 }
+                let (before, after) = (self.published.image(), &publication.image);
+                if is_lowered(&before, after) {
+                    // An older release may come back now, and could not replay what the higher level wrote.
+                    self.quorum.forget_upto(publication.position.0);
+                }
+                let says = published
+                    .batch
+                    .records
+                    .iter()
+                    .any(|record| *record != Record::NoOp);
+                self.history
+                    .applied(before, says.then(|| published.bytes.clone()), after.dump_header());
                 self.published
                     .push(&published.batch, published.bytes, publication.image);
             }

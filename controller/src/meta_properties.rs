@@ -23,7 +23,7 @@ pub struct MetaProperties {
 pub enum Illegible {
     /// It lost or garbled what it said.
     Damaged(String),
-    /// It is whole, and says that the directory is not this node's.
+    /// It is whole, and says that the directory is not this node's, or not of this release.
     Foreign(String),
 }
 
@@ -48,7 +48,11 @@ pub fn read(bytes: &[u8], me: ControllerId, configured: Option<&str>) -> Result<
             .filter(|value| !value.is_empty())
     };
     let needed = |key: &str| value(key).ok_or_else(|| damaged(format!("it has no {key}")));
-    needed("version")?;
+    if let Ok(version @ 2..) = needed("version")?.parse::<u32>() {
+        return Err(Illegible::Foreign(format!(
+            "version {version} where 1 is known: a newer release wrote it, start that one"
+        )));
+    }
     let node = needed("node.id")?;
     let directory_id = value("directory.id").map(|id| {
         let parsed = id.parse::<Uuid>();

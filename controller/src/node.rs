@@ -25,10 +25,11 @@ use tonic::transport::Server;
 
 use crate::directory::{Directory, Unfit};
 use crate::driver::{Outlets, Shell, image_of};
+use crate::history::History;
 use crate::inbox::{Inbox, Input};
 use crate::initial::Initial;
 use crate::metrics::{ControllerMetrics, Watch, gauges};
-use crate::opening::{Found, Opening, Refused};
+use crate::opening::{Found, LOG_DIR, Opening, Refused};
 use crate::protection::Protection;
 use crate::published::Published;
 use crate::quorum::{self, Committed, Dump, Quorum, Unusable};
@@ -314,10 +315,12 @@ impl Parts<'_> {
         let (inbox, inputs) = Inbox::new(self.machine.clock.clone(), is_active, space.clone());
         let published = Arc::new(Published::new(self.image.clone()));
         self.users.follow(&published);
+        let history = self.history(space.clone(), published.image());
         let quarantine = Arc::new(Mutex::new(None));
         let desk = Arc::new(Desk {
             inbox: inbox.clone(),
             published: published.clone(),
+            history: history.clone(),
             quorum: self.quorum.clone(),
             entropy: self.machine.entropy.clone(),
             clock: self.machine.clock.clone(),
@@ -332,6 +335,7 @@ impl Parts<'_> {
         self.watch.watch.works(&desk);
         let outlets = Outlets {
             published,
+            history,
             active,
             quarantine,
             metrics: self.watch.metrics.clone(),
@@ -373,6 +377,13 @@ impl Parts<'_> {
             servers,
             tasks,
         }
+    }
+
+    /// It lies beside the log, and is set aside with it.
+    fn history(&self, space: watch::Receiver<Space>, image: Arc<Image>) -> History {
+        let Machine { disk, clock, .. } = self.machine.clone();
+        let dir = self.settings.metadata_dir.join(LOG_DIR).join("history");
+        History::keep(disk, clock, dir, self.settings.history, space, image)
     }
 
     /// The listeners, with who may come in there.

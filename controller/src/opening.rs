@@ -21,7 +21,7 @@ use crate::directory::Directory;
 use crate::quorum::{self, Addressing, Contacts, Dial, Layout, Opened, Unusable};
 
 /// The metadata log's folder, under Kafka's name for its only partition.
-const LOG_DIR: &str = "__cluster_metadata-0";
+pub const LOG_DIR: &str = "__cluster_metadata-0";
 /// What the metadata log must at least hold.
 const FLOOR: &str = "metadata.floor";
 /// How long the others may take to lead, when all were started together.

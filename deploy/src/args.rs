@@ -10,8 +10,11 @@ use crate::commands::certificates::args::CertificatesCommand;
 use crate::commands::config::ConfigCommand;
 use crate::commands::consume::args::ConsumeArgs;
 use crate::commands::controller::ControllerCommand;
+use crate::commands::explain::ExplainArgs;
+use crate::commands::features::FeaturesCommand;
 use crate::commands::group::GroupCommand;
 use crate::commands::kubernetes::KubernetesCommand;
+use crate::commands::metadata::MetadataCommand;
 use crate::commands::partition::PartitionCommand;
 use crate::commands::produce::args::ProduceArgs;
 use crate::commands::status::args::StatusArgs;
@@ -105,7 +108,7 @@ pub enum Command {
         #[command(subcommand)]
         command: BrokerCommand,
     },
-    /// Spread partitions evenly over the brokers.
+    /// Spread partitions evenly over the brokers, and recover one without a leader.
     Partition {
         /// Which of them.
         #[command(subcommand)]
@@ -117,6 +120,20 @@ pub enum Command {
         #[command(subcommand)]
         command: ControllerCommand,
     },
+    /// Show, finalise and lower feature levels, and see beforehand what that does.
+    Features {
+        /// Which of them.
+        #[command(subcommand)]
+        command: FeaturesCommand,
+    },
+    /// Show the metadata as it is and was, what changed, and who changed it.
+    Metadata {
+        /// Which of them.
+        #[command(subcommand)]
+        command: MetadataCommand,
+    },
+    /// Say why a topic, partition, broker, group or feature is as it is, and the cheapest next step.
+    Explain(ExplainArgs),
     /// What the chart runs inside of pods.
     Kubernetes {
         /// Which of them.

@@ -7,8 +7,8 @@ use clap::CommandFactory as _;
 
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
-    acl, bench, broker, certificates, config, consume, controller, group, keys, kubernetes, partition,
-    produce, ready, segment, status, topic, transaction, up,
+    acl, bench, broker, certificates, config, consume, controller, explain, features, group, keys,
+    kubernetes, metadata, partition, produce, ready, segment, status, topic, transaction, up,
 };
 use crate::outcome::Failure;
 use crate::terminal::{self, Answers, Style, tell};
@@ -71,6 +71,9 @@ async fn carry_out(command: &Command, style: Style) -> Result<(), Failure> {
         Command::Broker { command } => broker::run(command, style).await,
         Command::Partition { command } => partition::run(command, style).await,
         Command::Controller { command } => controller::run(command, style).await,
+        Command::Features { command } => features::run(command, style).await,
+        Command::Metadata { command } => metadata::run(command, style).await,
+        Command::Explain(args) => explain::run(args, style).await,
         Command::Kubernetes { command } => kubernetes::run(command).await,
         Command::Log {
             command: LogCommand::Dump(args),

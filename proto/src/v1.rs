@@ -32,6 +32,16 @@ pub struct ControllerAddress {
     #[prost(string, tag = "2")]
     pub address: ::prost::alloc::string::String,
 }
+/// The levels of a feature that a node can run with.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FeatureRange {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub min: i32,
+    #[prost(int32, tag = "3")]
+    pub max: i32,
+}
 /// The history that a broker's logs go back to, as far as it followed it. Only a broker that has logs names it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Followed {
@@ -228,6 +238,10 @@ pub struct FollowRequest {
     /// A cluster that knows less, or another history, refuses the stream.
     #[prost(message, optional, tag = "5")]
     pub followed: ::core::option::Option<Followed>,
+    /// For tools: begin with the oldest state that is kept, whatever `next_offset` is. Batches that say nothing are left out then,
+    /// and a snapshot may come again, or stand for what is missing.
+    #[prost(bool, tag = "6")]
+    pub history: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FollowEvent {
@@ -336,8 +350,11 @@ pub struct StatusReply {
     /// Who is to have a vote and has none yet, heard or not.
     #[prost(message, repeated, tag = "15")]
     pub learners: ::prost::alloc::vec::Vec<VoterStatus>,
+    /// What it can run with; empty from a release that does not say it.
+    #[prost(message, repeated, tag = "16")]
+    pub features: ::prost::alloc::vec::Vec<FeatureRange>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct VoterStatus {
     #[prost(int32, tag = "1")]
     pub id: i32,
@@ -355,6 +372,9 @@ pub struct VoterStatus {
     pub last_fetch_ms: ::core::option::Option<i64>,
     #[prost(int64, optional, tag = "6")]
     pub last_caught_up_ms: ::core::option::Option<i64>,
+    /// The levels that it runs, as it told this controller last; empty when it has not.
+    #[prost(message, repeated, tag = "7")]
+    pub features: ::prost::alloc::vec::Vec<FeatureRange>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ObserverStatus {
@@ -831,21 +851,12 @@ pub struct BrokerEndpoint {
     #[prost(int32, tag = "4")]
     pub security: i32,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct FeatureRange {
-    #[prost(string, tag = "1")]
-    pub name: ::prost::alloc::string::String,
-    #[prost(int32, tag = "2")]
-    pub min: i32,
-    #[prost(int32, tag = "3")]
-    pub max: i32,
-}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Registered {
     #[prost(int64, tag = "1")]
     pub epoch: i64,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Heartbeat {
     #[prost(int32, tag = "1")]
     pub broker: i32,
@@ -863,6 +874,37 @@ pub struct Heartbeat {
     /// Base64url ids of the log directories whose disks have no room at present.
     #[prost(string, repeated, tag = "7")]
     pub full_directories: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Absent while the broker does not know its configuration.
+    #[prost(message, optional, tag = "8")]
+    pub cordoned: ::core::option::Option<Directories>,
+    /// Its replicas without a leader, and those that it leads with nobody else in sync.
+    #[prost(message, repeated, tag = "9")]
+    pub logs: ::prost::alloc::vec::Vec<LogReport>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Directories {
+    /// Base64url.
+    #[prost(string, repeated, tag = "1")]
+    pub ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogReport {
+    /// Base64url.
+    #[prost(string, tag = "1")]
+    pub topic_id: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub partition: i32,
+    /// Of the partition, when the broker looked.
+    #[prost(int32, tag = "3")]
+    pub leader_epoch: i32,
+    /// Of its last record; absent without records.
+    #[prost(int32, optional, tag = "4")]
+    pub last_epoch: ::core::option::Option<i32>,
+    #[prost(int64, tag = "5")]
+    pub log_end: i64,
+    /// The broker knows that everything below was committed, whether it has it or not.
+    #[prost(int64, tag = "6")]
+    pub committed_end: i64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HeartbeatReply {
@@ -1866,6 +1908,65 @@ pub struct ChangeVoterReply {
     #[prost(message, optional, tag = "1")]
     pub refusal: ::core::option::Option<Refusal>,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct UpdateFeaturesRequest {
+    #[prost(message, optional, tag = "1")]
+    pub caller: ::core::option::Option<Caller>,
+    #[prost(message, repeated, tag = "2")]
+    pub updates: ::prost::alloc::vec::Vec<FeatureUpdate>,
+    #[prost(bool, tag = "3")]
+    pub validate_only: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FeatureUpdate {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub level: i32,
+    /// Kafka's number: 1 is up, 2 safely down, 3 down at any price.
+    #[prost(int32, tag = "3")]
+    pub upgrade_type: i32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UpdateFeaturesReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+    #[prost(int64, tag = "2")]
+    pub visible_at: i64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PreviewElectionReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+    #[prost(message, repeated, tag = "2")]
+    pub replicas: ::prost::alloc::vec::Vec<Candidate>,
+    /// Absent: nobody can lead.
+    #[prost(int32, optional, tag = "3")]
+    pub chosen: ::core::option::Option<i32>,
+    /// At least so many committed records; absent when the chosen one has not said where its log ends.
+    #[prost(int64, optional, tag = "4")]
+    pub given_up: ::core::option::Option<i64>,
+    /// The same in a sentence.
+    #[prost(string, tag = "5")]
+    pub verdict: ::prost::alloc::string::String,
+}
+/// Of a broker that cannot lead, offsets are its last word.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Candidate {
+    #[prost(int32, tag = "1")]
+    pub broker: i32,
+    #[prost(bool, tag = "2")]
+    pub can_lead: bool,
+    /// It is in sync or eligible.
+    #[prost(bool, tag = "3")]
+    pub has_everything: bool,
+    #[prost(int32, optional, tag = "4")]
+    pub last_epoch: ::core::option::Option<i32>,
+    #[prost(int64, optional, tag = "5")]
+    pub log_end: ::core::option::Option<i64>,
+    #[prost(int64, optional, tag = "6")]
+    pub committed_end: ::core::option::Option<i64>,
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum ElectionKind {
@@ -2374,6 +2475,55 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("millrace.v1.Admin", "ChangeVoter"));
             self.inner.unary(req, path, codec).await
         }
+        pub async fn update_features(
+            &mut self,
+            request: impl tonic::IntoRequest<super::UpdateFeaturesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UpdateFeaturesReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/UpdateFeatures",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "UpdateFeatures"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Whom an unclean election would choose, and at which price.
+        pub async fn preview_election(
+            &mut self,
+            request: impl tonic::IntoRequest<super::NamedPartition>,
+        ) -> std::result::Result<
+            tonic::Response<super::PreviewElectionReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/PreviewElection",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "PreviewElection"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -2483,6 +2633,21 @@ pub mod admin_server {
             request: tonic::Request<super::ChangeVoterRequest>,
         ) -> std::result::Result<
             tonic::Response<super::ChangeVoterReply>,
+            tonic::Status,
+        >;
+        async fn update_features(
+            &self,
+            request: tonic::Request<super::UpdateFeaturesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UpdateFeaturesReply>,
+            tonic::Status,
+        >;
+        /// Whom an unclean election would choose, and at which price.
+        async fn preview_election(
+            &self,
+            request: tonic::Request<super::NamedPartition>,
+        ) -> std::result::Result<
+            tonic::Response<super::PreviewElectionReply>,
             tonic::Status,
         >;
     }
@@ -3235,6 +3400,94 @@ pub mod admin_server {
                     };
                     Box::pin(fut)
                 }
+                "/millrace.v1.Admin/UpdateFeatures" => {
+                    #[allow(non_camel_case_types)]
+                    struct UpdateFeaturesSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::UpdateFeaturesRequest>
+                    for UpdateFeaturesSvc<T> {
+                        type Response = super::UpdateFeaturesReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UpdateFeaturesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::update_features(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UpdateFeaturesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Admin/PreviewElection" => {
+                    #[allow(non_camel_case_types)]
+                    struct PreviewElectionSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::NamedPartition>
+                    for PreviewElectionSvc<T> {
+                        type Response = super::PreviewElectionReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::NamedPartition>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::preview_election(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PreviewElectionSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 _ => {
                     Box::pin(async move {
                         let mut response = http::Response::new(
@@ -3339,7 +3592,7 @@ pub struct SnapshotChunk {
     #[prost(bytes = "bytes", tag = "2")]
     pub bytes: ::prost::bytes::Bytes,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ProbeRequest {
     #[prost(string, tag = "1")]
     pub cluster_id: ::prost::alloc::string::String,
@@ -3351,6 +3604,9 @@ pub struct ProbeRequest {
     /// Where the sender says that it is reached; empty from a release with static voters.
     #[prost(string, tag = "4")]
     pub address: ::prost::alloc::string::String,
+    /// Empty from a release that does not say it.
+    #[prost(message, repeated, tag = "5")]
+    pub features: ::prost::alloc::vec::Vec<FeatureRange>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ProbeReply {
@@ -3390,6 +3646,9 @@ pub struct ProbeReply {
     /// controller.quorum.auto.join.enable.
     #[prost(bool, tag = "13")]
     pub auto_join: bool,
+    /// As in the request.
+    #[prost(message, repeated, tag = "14")]
+    pub features: ::prost::alloc::vec::Vec<FeatureRange>,
 }
 /// A place in the log: of two, the one with the higher term is newer, then the one with the higher index.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

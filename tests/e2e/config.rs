@@ -62,6 +62,10 @@ fn a_key_that_promises_a_protection_not_given_is_refused() {
         &["create.topic.policy.class.name=org.Any"],
         &["create.topic.policy.class.name", "org.Any"],
     );
+}
+
+#[test]
+fn a_cordon_of_what_is_no_log_directory_is_refused() {
     refused(&["cordoned.log.dirs=/data"], &["cordoned.log.dirs", "/data"]);
 }
 

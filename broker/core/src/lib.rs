@@ -13,6 +13,7 @@ pub mod group;
 pub mod hints;
 pub mod lanes;
 pub mod lifecycle;
+pub mod log_reports;
 pub mod login;
 pub mod mutants;
 pub mod names;

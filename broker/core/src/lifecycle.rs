@@ -201,7 +201,7 @@ impl Lifecycle {
                 self.applied = self.applied.max(Some(offset));
                 Vec::new()
             }
-            Event::OtherLeaves => {
+            Event::OtherLeaves | Event::News => {
                 self.session.ask_at_once(now);
                 Vec::new()
             }

@@ -49,7 +49,7 @@ pub use glance::Glance;
 pub use log::{
     AbortedTransaction, ActiveProducer, AppendOutcome, Appended, Bounds, CopyProgress, DeletedSegment, Dirt,
     Due, FileSlice, FirstBatch, FollowerAppended, LeaderAppend, Log, LogCopy, Origin, ProduceVersionLimits,
-    ReadView, Replaced, RetentionRule, SyncJob, SyncNeed, Synced, TimestampedOffset, WholeCopy,
+    ReadView, Replaced, Retention, RetentionRule, SyncJob, SyncNeed, Synced, TimestampedOffset, WholeCopy,
     check_payload,
 };
 pub use producers::{Entrant, Epochs, Guard, Guarded, InTransaction};

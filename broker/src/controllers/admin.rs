@@ -18,6 +18,7 @@ use millrace_proto::v1::{
     CreatePartitionsReply, CreatePartitionsRequest, CreateTopicsReply, CreateTopicsRequest, DeleteAclsReply,
     DeleteAclsRequest, DeleteTopicsReply, DeleteTopicsRequest, ElectLeadersReply, ElectLeadersRequest,
     ReassignReply, ReassignRequest, Refusal, RefusalKind, UnregisterBrokerReply, UnregisterBrokerRequest,
+    UpdateFeaturesReply, UpdateFeaturesRequest,
 };
 use tonic::transport::Channel;
 use tonic::{Response, Status};
@@ -103,6 +104,7 @@ command!(
 );
 command!(ReassignRequest, ReassignReply, reassign);
 command!(UnregisterBrokerRequest, UnregisterBrokerReply, unregister_broker);
+command!(UpdateFeaturesRequest, UpdateFeaturesReply, update_features);
 command!(ChangeVoterRequest, ChangeVoterReply, change_voter);
 command!(
     AssignDirectoriesRequest,

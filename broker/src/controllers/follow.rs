@@ -141,6 +141,7 @@ impl Following {
             last_term: last_term.0,
             broker: Some(self.node.id.0),
             followed: followed_by(&self.node),
+            history: false,
         };
         self.stream = Some(tokio::spawn(async move {
             let address = node.controllers.any();

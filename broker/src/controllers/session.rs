@@ -10,7 +10,10 @@ use broker_core::lifecycle::{
     Cause, Effect, Event, Fencing, Heartbeat, HeartbeatAnswer, Lifecycle, Presence, Refusal, Wish,
     other_leaves,
 };
-use metadata::ids::{BrokerEpoch, ControllerId, IncarnationId, MetadataOffset};
+use broker_core::log_reports;
+use metadata::feature::Need;
+use metadata::ids::{BrokerEpoch, ControllerId, DirectoryId, IncarnationId, MetadataOffset};
+use metadata::image::Image;
 use millrace_proto::v1::session_client::SessionClient;
 use millrace_proto::v1::{self, RefusalKind, broker_says::Says, controller_says};
 use tokio::sync::mpsc::{Sender, UnboundedReceiver, UnboundedSender, channel, unbounded_channel};
@@ -46,9 +49,9 @@ pub enum Told {
     /// Every lane has applied the metadata below this.
     Applied(MetadataOffset),
     /// A log directory failed.
-    DirectoryFailed(metadata::ids::DirectoryId),
+    DirectoryFailed(DirectoryId),
     /// These log directories, and no others, have no room.
-    DirectoriesFull(std::collections::BTreeSet<metadata::ids::DirectoryId>),
+    DirectoriesFull(std::collections::BTreeSet<DirectoryId>),
     /// Every log directory failed.
     EveryDirectoryFailed,
     /// The process is asked to stop.
@@ -79,6 +82,8 @@ pub struct Session {
     stream: Option<Stream>,
     streams_opened: u64,
     is_orphaned: bool,
+    /// The newest image that every lane has applied.
+    applied: Arc<Image>,
 }
 
 impl Session {
@@ -100,6 +105,7 @@ impl Session {
             stream: None,
             streams_opened: 0,
             is_orphaned: false,
+            applied: Arc::default(),
         }
     }
 
@@ -139,10 +145,8 @@ impl Session {
                     Some(Incoming::Stream(number, event)) if number == self.streams_opened => event,
                     Some(Incoming::Stream(..)) => continue,
                     Some(Incoming::Told(Told::Applied(offset))) => {
-                        if other_leaves(&self.node.published.load().image, self.node.id) {
-                            // Behind the one that is pushed last.
-                            events.push(Event::OtherLeaves);
-                        }
+                        // Behind the one that is pushed last.
+                        events.extend(self.news_of_applied(offset));
                         Event::Applied(offset)
                     }
                     Some(Incoming::Told(Told::DirectoryFailed(directory))) => Event::DirectoryFailed(directory),
@@ -156,6 +160,25 @@ impl Session {
             };
             events.push(event);
         }
+    }
+
+    /// What the controller must hear at once, now that every lane has applied the metadata below an offset.
+    fn news_of_applied(&mut self, offset: MetadataOffset) -> Option<Event> {
+        let (node, image) = (&self.node, Arc::clone(&self.node.published.load().image));
+        let leaves = other_leaves(&image, node.id).then_some(Event::OtherLeaves);
+        if offset < image.next_offset {
+            return leaves;
+        }
+        let before = std::mem::replace(&mut self.applied, Arc::clone(&image));
+        let cordoned = node.cordoned_untold(&image);
+        let has_other_cordon = cordoned != node.cordoned_untold(&before);
+        let is_idle = !cordoned.is_empty() && !Need::OF_SINGLE_CORDONS.iter().all(|need| need.is_met(&image));
+        if is_idle && before.features != image.features {
+            warn!(
+                "cordoned.log.dirs keeps no replica away until the levels are finalised: `millrace features upgrade`"
+            );
+        }
+        leaves.or((has_other_cordon || log_reports::is_news(&before, &image, node.id)).then_some(Event::News))
     }
 
     async fn carry_out(&mut self, effect: Effect) -> Option<Event> {
@@ -261,14 +284,7 @@ impl Session {
             cluster_id: self.node.known_cluster_id(),
             incarnation: self.incarnation.to_string(),
             endpoints: self.node.endpoints.iter().map(endpoint).collect(),
-            features: metadata::feature::served()
-                .into_iter()
-                .map(|(name, levels)| v1::FeatureRange {
-                    name,
-                    min: i32::from(levels.min),
-                    max: i32::from(levels.max),
-                })
-                .collect(),
+            features: millrace_proto::convert::served_levels(),
             rack: self.node.settings.rack.clone(),
             directories: self.node.dirs.ids().iter().map(ToString::to_string).collect(),
             previous_epoch: found.as_ref().map(|stop| stop.epoch.0),
@@ -282,7 +298,20 @@ impl Session {
     }
 
     fn words_of(&self, heartbeat: &Heartbeat) -> v1::Heartbeat {
+        let (node, image) = (&self.node, &self.node.published.load().image);
+        let texts = |ids: Vec<DirectoryId>| v1::Directories {
+            ids: ids.iter().map(ToString::to_string).collect(),
+        };
+        // One that is not ready may look at an old image, and asks a hundred times a second.
+        let is_ready = heartbeat.wish != Wish::StayFenced;
+        let wanted = is_ready.then(|| log_reports::wanted(image, node.id));
+        let logs = wanted
+            .into_iter()
+            .flatten()
+            .filter_map(|id| Some((id, node.partitions.get(id)?.report()).into()));
         v1::Heartbeat {
+            cordoned: is_ready.then(|| texts(node.cordoned_untold(image))),
+            logs: logs.collect(),
             broker: self.node.id.0,
             epoch: heartbeat.epoch.0,
             applied_end: heartbeat.applied_end.map_or(-1, |offset| offset.0),

@@ -52,7 +52,7 @@ use self::asked::Asked;
 use self::call::{Call, Client};
 use self::cluster::{
     alter_replica_log_dirs, api_versions, describe_cluster, describe_log_dirs, describe_quorum,
-    unregister_broker, voters,
+    unregister_broker, update_features, voters,
 };
 use self::configs::{alter_configs, describe_configs, incremental_alter_configs, list_config_resources};
 use self::groups::{
@@ -127,6 +127,7 @@ const SERVED: &[(ApiKey, Way)] = &[
     (ApiKey::DescribeUserScramCredentials, |asked| asked.at_once(describe_user_scram_credentials::answer)),
     (ApiKey::AlterUserScramCredentials, |asked| asked.later(alter_user_scram_credentials::answer)),
     (ApiKey::DescribeQuorum, |asked| asked.later(describe_quorum::answer)),
+    (ApiKey::UpdateFeatures, |asked| asked.later(update_features::answer)),
     (ApiKey::DescribeCluster, |asked| asked.at_once_unless(describe_cluster::names_nobody, describe_cluster::answer)),
     (ApiKey::DescribeProducers, |asked| asked.later(describe_producers::answer)),
     (ApiKey::UnregisterBroker, |asked| asked.later(unregister_broker::answer)),

@@ -44,6 +44,8 @@ pub struct BrokerMetrics {
     pub denials: Denials,
     /// Times at which the controller fenced this broker.
     pub fenced: Counter,
+    /// Committed records that were cut off after an unclean election.
+    pub committed_cut: Counter,
     /// Committed offsets whose time was over.
     pub offset_expirations: Counter,
 }
@@ -101,6 +103,10 @@ impl BrokerMetrics {
             fenced: metrics.counter(
                 "millrace_broker_fenced_total",
                 "Times at which the controller fenced this broker while it served.",
+            ),
+            committed_cut: metrics.counter(
+                "millrace_broker_committed_records_cut_total",
+                "Committed records that replicas here cut off, because an unclean election had given them up.",
             ),
             offset_expirations: metrics.counter(
                 "kafka_server_group_coordinator_metrics_offset_expiration_count_total",

@@ -211,6 +211,11 @@ fn of_dirs(node: &Node, gathered: &mut Gathered) {
         "Log directories that do not work any more.",
         node.dirs.failed().len() as f64,
     );
+    gathered.gauge(
+        "kafka_log_logmanager_cordonedlogdirectorycount",
+        "Log directories that get no new replicas.",
+        node.cordoned(&node.published.load().image).len() as f64,
+    );
     let uncleanable = node.uncleanable.lock().clone();
     for (dir, standing) in node.dirs.standings() {
         let path = standing.path.display().to_string();

@@ -3,6 +3,7 @@
 //! Must not: decide. It holds the parts together and knows their way to each other.
 
 mod arrivals;
+mod cordon;
 mod creations;
 mod fetch_sessions;
 pub mod identity;

@@ -12,7 +12,7 @@ use arc_swap::ArcSwap;
 use broker_core::fetch::Followers;
 use broker_core::replica::{Assignment, Replica, Serving, View};
 use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
-use metadata::image::Partition;
+use metadata::image::{LogReach, LogReport, Partition};
 use parking_lot::{Mutex, RwLock};
 use partition_log::{ReadView, TopicPartition};
 
@@ -54,6 +54,28 @@ impl Hosted {
     /// Where its log lies.
     pub fn dir(&self) -> DirIndex {
         DirIndex(self.dir.load(Ordering::Acquire))
+    }
+
+    /// What an unclean election wants to know of it.
+    pub fn report(&self) -> LogReport {
+        // The epoch first: once it is seen, the fetcher has stopped, and the log stays as it is.
+        let view = &self.seen.load().view;
+        let bounds = self.log.bounds();
+        let last = partition_log::Offset(bounds.log_end.0 - 1);
+        let last_epoch = self.log.epochs().epoch_at(last).map(crate::seam::epoch_to_core);
+        let leads = matches!(view.serving, Serving::Leader { .. });
+        let committed_end = match i64::try_from(self.lag.load(Ordering::Relaxed)) {
+            Ok(lag @ 1..) if !leads => bounds.log_end.0.saturating_add(lag),
+            _ => bounds.high_watermark.0,
+        };
+        LogReport {
+            leader_epoch: view.leader_epoch,
+            reach: LogReach {
+                last_epoch,
+                end: bounds.log_end.0,
+            },
+            committed_end,
+        }
     }
 
     pub(super) fn lies_in(&self, dir: DirIndex) {

@@ -83,6 +83,8 @@ pub struct Decision {
     pub partitions_changed: u32,
     /// A broker that enters controlled shutdown with this decision: soft state, never in the log (R1.25).
     pub shutting_down: Option<(BrokerId, BrokerEpoch)>,
+    /// What the records do not say of why they are written; it stands beside them in the log.
+    pub reason: String,
 }
 
 /// Whether the records of a decision stand or fall together (R0.8).
@@ -104,6 +106,7 @@ impl Decision {
             unity: Unity::Atomic,
             partitions_changed: 0,
             shutting_down: None,
+            reason: String::new(),
         }
     }
 
@@ -117,6 +120,11 @@ impl Decision {
                 reply: Box::new(self.reply),
             };
         }
+        self
+    }
+
+    pub(crate) fn because(mut self, reason: impl Into<String>) -> Self {
+        self.reason = reason.into();
         self
     }
 

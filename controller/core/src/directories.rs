@@ -1,4 +1,4 @@
-//! In which log directory of its broker a new replica lies: in the one that holds the fewest (R3.80).
+//! In which log directory of its broker a new replica lies: in the one that holds the fewest, and is not cordoned (R3.80, R3.83).
 //!
 //! The controller chooses. Kafka's controller leaves the choice to a broker with several directories, which tells it
 //! later (R3.81); until it has, a directory that fails is not known to have held the replica, and the partition keeps
@@ -46,7 +46,11 @@ pub(crate) struct Fewest(Vec<(DirectoryId, usize)>);
 impl Fewest {
     /// What the image says of these directories, which need not be those that the broker has registered yet.
     pub(crate) fn of(image: &Image, broker: BrokerId, directories: &[DirectoryId]) -> Self {
-        let mut held: Vec<(DirectoryId, usize)> = directories.iter().map(|it| (*it, 0)).collect();
+        let cordoned = image.brokers.get(&broker).map_or(&[][..], |it| &it.cordoned);
+        // A replica that the broker has already must lie somewhere.
+        let all_are = directories.iter().all(|it| cordoned.contains(it));
+        let open = directories.iter().filter(|it| all_are || !cordoned.contains(it));
+        let mut held: Vec<(DirectoryId, usize)> = open.map(|it| (*it, 0)).collect();
         // Where there is nothing to choose, nothing is counted: a broker may hold very many replicas.
         if 1 < held.len() {
             for id in image.lookup().assigned_to(broker) {

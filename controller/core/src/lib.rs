@@ -4,8 +4,8 @@
 //! ```text
 //!  driver       the machine around the decisions                     feed   what is committed, for whoever follows it
 //!  decide       from a command to a decision
-//!  liveness   leaders   topics   brokers   configs   access          a folder for each subject, its transcripts inside
-//!  reassignment   voters
+//!  features   liveness   leaders   topics   brokers   configs        a folder for each subject, its transcripts inside
+//!  access   reassignment   voters
 //!  command   refusal   decision   mutations   settings   rules   …   the words that every subject uses
 //! ```
 //!
@@ -30,6 +30,7 @@ pub mod time;
 pub mod access;
 pub mod brokers;
 pub mod configs;
+pub mod features;
 pub mod leaders;
 pub mod liveness;
 pub mod reassignment;

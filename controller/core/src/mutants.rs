@@ -23,4 +23,10 @@ metadata::planted_faults! {
     ReassignedBeforeInSync = "reassigned_before_in_sync",
     /// A controller gets its vote whether it has caught up and answers or not (breaks R5.12).
     SilentNewcomerCounted = "silent_newcomer_counted",
+    /// A level is finalised whatever the registered brokers run (breaks R4.80).
+    FinalisedPastOldBroker = "finalised_past_old_broker",
+    /// A record is written whatever the finalised levels are (breaks R4.89).
+    WrittenBelowItsLevel = "written_below_its_level",
+    /// An unclean election takes the first replica, whatever its log holds.
+    UncleanTakesTheFirst = "unclean_takes_the_first",
 }

@@ -4,13 +4,37 @@
 //! Must not name Kafka's error codes: a broker chooses them.
 
 use metadata::access::Operation;
+use metadata::feature::{Need, shown};
 use metadata::ids::{
-    BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId,
+    BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionId,
+    PartitionIndex, TopicId,
 };
+use metadata::image::Image;
 
 /// A partition as people know it: the name of its topic, and its number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionName(pub String, pub i32);
+
+impl PartitionName {
+    /// The partition of this name.
+    ///
+    /// # Errors
+    /// Which half of the name is unknown.
+    pub fn find(&self, image: &Image) -> Result<PartitionId, Refusal> {
+        let unknown = || Refusal::UnknownTopic { name: self.0.clone() };
+        let (topic, index) = (
+            image.topic_named(&self.0).ok_or_else(unknown)?,
+            PartitionIndex(self.1),
+        );
+        match topic.partitions.contains_key(&index) {
+            true => Ok(PartitionId {
+                topic: topic.id,
+                index,
+            }),
+            false => Err(Refusal::UnknownPartition(self.clone())),
+        }
+    }
+}
 
 impl std::fmt::Display for PartitionName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -52,7 +76,9 @@ pub enum Refusal {
         reason: String,
     },
     /// A finalised feature that the broker cannot run with (R1.1).
-    #[error("broker {broker} cannot register: {feature} is finalised at {level} and it runs {offered}")]
+    #[error(
+        "broker {broker} cannot register: {feature} is finalised at {level} and it runs {offered}; start it with the release that the others run, or lower the level first: `millrace explain feature {feature}`"
+    )]
     UnsupportedVersion {
         /// The id.
         broker: BrokerId,
@@ -193,11 +219,11 @@ pub enum Refusal {
     #[error("no producer ids are left")]
     ProducerIdsExhausted,
     /// R3.70.
-    #[error("the preferred leader of {0} cannot lead")]
-    PreferredLeaderNotAvailable(PartitionName),
+    #[error("the preferred leader cannot lead: {0}")]
+    PreferredLeaderNotAvailable(String),
     /// R3.70.
-    #[error("no replica of {0} can lead")]
-    EligibleLeadersNotAvailable(PartitionName),
+    #[error("no replica can lead: {0}")]
+    EligibleLeadersNotAvailable(String),
     /// R3.70.
     #[error("{0} has the leader it should have")]
     ElectionNotNeeded(PartitionName),
@@ -224,14 +250,13 @@ pub enum Refusal {
         name: String,
     },
     /// A feature is finalised at a level at which not every node knows this.
-    #[error("{what} needs {feature} at level {needed}, and the cluster runs at {level}")]
+    #[error(
+        "{} need {} at {}, and the cluster runs at {}; `millrace features upgrade --what-if` shows what finalising does",
+        .need.what, .need.feature, shown(.need.feature, .need.level), shown(.need.feature, *.level)
+    )]
     LevelTooLow {
-        /// What is wanted.
-        what: &'static str,
-        /// The feature.
-        feature: &'static str,
-        /// From this level on.
-        needed: i16,
+        /// What is wanted, and from which level on it can be had.
+        need: Need,
         /// The finalised level.
         level: i16,
     },

@@ -30,6 +30,8 @@ pub struct Settings {
     /// How much change of the metadata a client may be ahead of his quota: `controller.quota.window.num` windows of
     /// `controller.quota.window.size.seconds`.
     pub mutation_window: Duration,
+    /// With which levels an empty log begins, where not with the newest.
+    pub initial_levels: Vec<(String, i16)>,
     /// What a topic gets whose creator does not say.
     pub topics: TopicDefaults,
     /// This controller's own file, the last word on topic configuration (R4.21).
@@ -51,8 +53,15 @@ impl Settings {
             authorizer: config.authorizer.clone(),
             initial_credentials: Vec::new(),
             mutation_window: config.mutation_window,
+            initial_levels: config.initial_levels.clone(),
             topics: config.topics.clone(),
             node,
         }
+    }
+
+    /// The `min.insync.replicas` of its file, which eligible leader replicas begin with (R3.37).
+    pub(crate) fn min_in_sync_replicas(&self) -> u32 {
+        let minimum = self.node.integer(metadata::feature::MIN_IN_SYNC_REPLICAS);
+        u32::try_from(minimum).expect("the catalogue keeps it positive and small")
     }
 }

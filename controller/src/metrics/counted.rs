@@ -18,6 +18,8 @@ pub struct ControllerMetrics {
     pub new_active: Counter,
     /// Elections of leaders that were not in sync.
     pub unclean_elections: Counter,
+    /// Committed records that they are known to have given up.
+    pub given_up: Counter,
     /// Elections of eligible replicas.
     pub eligible_elections: Counter,
     /// Commands that were begun.
@@ -78,6 +80,10 @@ impl ControllerMetrics {
                 "controllerstats",
                 "uncleanleaderelections_total",
                 "Elections of leaders that were not in sync.",
+            ),
+            given_up: metrics.counter(
+                "millrace_controller_unclean_records_given_up_total",
+                "Committed records that unclean elections are known to have given up; there may be more.",
             ),
             eligible_elections: of(
                 "controllerstats",

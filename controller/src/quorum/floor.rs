@@ -39,7 +39,8 @@ impl FloorFile {
     /// Opens or creates the file.
     ///
     /// # Errors
-    /// `InvalidData` if the file has bytes and neither slot is whole; the disk's otherwise.
+    /// `InvalidData` if the file has bytes and neither slot is whole; `Unsupported` if a newer release wrote it; the
+    /// disk's otherwise.
     pub fn open(disk: &dyn Disk, path: &Path) -> io::Result<FloorFile> {
         let file = disk.open(path, OpenHow::CreateOrWrite).map_err(on_own_files)?;
         let length = file.len()?;
@@ -51,6 +52,7 @@ impl FloorFile {
             }
             let mut bytes = [0; SLOT_BYTES];
             file.read_exact_at(&mut bytes, at)?;
+            refuse_a_newer_format(&bytes)?;
             if let Some((sequence, floor)) = parse(&bytes)
                 && newest.as_ref().is_none_or(|(seen, _)| *seen < sequence)
             {
@@ -140,10 +142,25 @@ fn bytes_of(sequence: u64, floor: &Floor) -> [u8; SLOT_BYTES] {
     out
 }
 
+fn is_whole(bytes: &[u8; SLOT_BYTES]) -> bool {
+    bytes.last_chunk::<4>() == Some(&crc32c::crc32c(&bytes[..44]).to_be_bytes())
+}
+
+/// Taken for damage, the directory would be set aside and its vote forgotten (BC-042).
+fn refuse_a_newer_format(bytes: &[u8; SLOT_BYTES]) -> io::Result<()> {
+    if !is_whole(bytes) || bytes.starts_with(MAGIC) {
+        return Ok(());
+    }
+    let (found, known) = (bytes[..4].escape_ascii(), MAGIC.escape_ascii());
+    let why = format!(
+        "the floor file has format {found} where {known} is known: a newer release wrote it, start that one"
+    );
+    Err(io::Error::new(io::ErrorKind::Unsupported, why))
+}
+
 fn parse(bytes: &[u8; SLOT_BYTES]) -> Option<(u64, Floor)> {
     let number = |at: usize| bytes[at..].first_chunk::<8>().copied().map(u64::from_be_bytes);
-    let crc = bytes.last_chunk::<4>().copied().map(u32::from_be_bytes)?;
-    if &bytes[..4] != MAGIC || crc != crc32c::crc32c(&bytes[..44]) {
+    if !is_whole(bytes) {
         return None;
     }
     let (term, node) = (number(13)?, number(21)?);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use metadata::ids::ControllerId;
-use millrace_proto::v1;
+use millrace_proto::{convert, v1};
 use openraft::async_runtime::{Instant, WatchReceiver};
 use openraft::type_config::TypeConfigExt;
 
@@ -70,6 +70,12 @@ impl Quorum {
         let held = self.addressing.cluster_id().unwrap_or_default();
         let same_cluster = asked.cluster_id.is_empty() || asked.cluster_id == held;
         let asker = raft_id(ControllerId(asked.sender.max(0)));
+        if same_cluster {
+            let levels = convert::levels_of_controller(&asked.features);
+            self.addressing
+                .whereabouts()
+                .hear_release(ControllerId(asked.sender), levels);
+        }
         let (pristine, votes) = (self.store.is_pristine(), self.has_a_vote());
         let (me, contacts) = (self.addressing.controller_id(), self.addressing.contacts());
         v1::ProbeReply {
@@ -86,6 +92,7 @@ impl Quorum {
             voters: self.addressing.voters(),
             is_listed: contacts.listed.contains_key(&me),
             auto_join: contacts.auto_join,
+            features: convert::served_levels(),
         }
     }
 }

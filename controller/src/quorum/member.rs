@@ -63,6 +63,8 @@ pub struct Quorum {
     pub(super) addressing: Arc<Addressing>,
     pub(super) snapshots: Snapshots,
     pub(super) since_snapshot: Arc<AtomicU64>,
+    /// The log up to this position is to go as soon as it can.
+    pub(super) to_forget: tokio::sync::watch::Sender<u64>,
     pub(super) timing: Timing,
     pub(super) entropy: Arc<dyn Entropy>,
     pub(super) caught_up: Mutex<CaughtUp>,
@@ -114,6 +116,7 @@ impl Quorum {
             addressing,
             snapshots,
             since_snapshot,
+            to_forget: tokio::sync::watch::Sender::new(0),
             timing,
             entropy,
             caught_up: Mutex::default(),

@@ -29,6 +29,7 @@ mod opened;
 mod probing;
 mod readiness;
 mod recovery;
+mod releases;
 pub mod reserve;
 mod seating;
 mod service;

@@ -10,8 +10,8 @@ use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use futures::{Stream, StreamExt};
 use metadata::ids::ControllerId;
-use millrace_proto::v1;
 use millrace_proto::v1::quorum_client::QuorumClient;
+use millrace_proto::{convert, v1};
 use net::Patience;
 use tonic::Status;
 
@@ -143,6 +143,7 @@ async fn probe(addressing: &Addressing, expected: Option<ControllerId>, address:
         sender: addressing.controller_id().0,
         directory: addressing.directory().to_owned(),
         address: addressing.contacts().own.clone(),
+        features: convert::served_levels(),
     };
     let answered = ask(request, addressing.dial(), address).await;
     let name = expected.map_or_else(|| address.to_owned(), |id| id.to_string());
@@ -151,6 +152,10 @@ async fn probe(addressing: &Addressing, expected: Option<ControllerId>, address:
         .ok()?;
     if addressing.may_belong(&reply.cluster_id) {
         let mut known = addressing.whereabouts();
+        known.hear_release(
+            ControllerId(reply.id),
+            convert::levels_of_controller(&reply.features),
+        );
         // A bootstrap server's name may stand for several controllers.
         let own = Some(reply.address.as_str()).filter(|own| !own.is_empty());
         if expected.is_none() {

@@ -3,7 +3,7 @@
 //! A snapshot is written under a temporary name, synced and renamed, so that whatever carries a final name is whole.
 //! Must not know what a record means. Everything here blocks on the disk.
 //!
-//! `MRSNAP01`, then frames `[length u32][crc32c u32][bytes]`: the description; offset, term and number of records;
+//! `MRSNAP01`, then [frames](crate::frames): the description; offset, term and number of records;
 //! then the records.
 
 use std::io;
@@ -12,17 +12,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use host::{Disk, EntryKind, File, OpenHow};
+use host::{Disk, EntryKind, OpenHow};
 
 use super::trouble::{is_full, next_step, on_own_files};
 use super::types::{SnapshotMeta, damaged, decode_snapshot_meta, encode_snapshot_meta};
 use super::written_again::write_again;
+use crate::frames::{Reader, Writer};
 
 const MAGIC: &[u8; 8] = b"MRSNAP01";
-const FRAME_HEADER_BYTES: usize = 8;
-/// Larger than any record: a batch is at most 4 MiB.
-const FRAME_BYTES_MAX: usize = 8 * 1024 * 1024;
-const WRITE_BYTES: usize = 256 * 1024;
 const SUFFIX: &str = ".snapshot";
 /// The newest, and the one before it for a reader that is still on its way.
 const KEPT: usize = 2;
@@ -196,13 +193,7 @@ impl Snapshots {
     }
 
     fn write_to(&self, incoming: &Path, meta: &SnapshotMeta, dump: &Dump) -> io::Result<()> {
-        let file = self.disk.open(incoming, OpenHow::CreateOrWrite)?;
-        file.set_len(0)?;
-        let mut out = Frames {
-            file,
-            at: 0,
-            open: BytesMut::from(&MAGIC[..]),
-        };
+        let mut out = Writer::begin(self.disk.open(incoming, OpenHow::CreateOrWrite)?, MAGIC)?;
         out.put(&encode_snapshot_meta(meta))?;
         let mut position = BytesMut::new();
         position.put_i64(dump.next_offset);
@@ -212,8 +203,7 @@ impl Snapshots {
         for record in &dump.records {
             out.put(record)?;
         }
-        out.flush()?;
-        out.file.sync_data()
+        out.sync()
     }
 
     /// Gives a whole, synced file its final name and drops the snapshots that are older than the last two.
@@ -273,32 +263,6 @@ impl Snapshots {
     }
 }
 
-struct Frames {
-    file: Arc<dyn File>,
-    at: u64,
-    open: BytesMut,
-}
-
-impl Frames {
-    fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
-        self.open.put_u32(length);
-        self.open.put_u32(crc32c::crc32c(bytes));
-        self.open.put_slice(bytes);
-        if WRITE_BYTES <= self.open.len() {
-            self.flush()?;
-        }
-        Ok(())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        let bytes = self.open.split();
-        self.file.write_at(&bytes, self.at)?;
-        self.at += bytes.len() as u64;
-        Ok(())
-    }
-}
-
 fn file_name(meta: &SnapshotMeta) -> String {
     let (term, index) = meta
         .last_log_id
@@ -308,15 +272,10 @@ fn file_name(meta: &SnapshotMeta) -> String {
 
 fn read(disk: &dyn Disk, path: &Path) -> io::Result<(SnapshotMeta, Dump)> {
     let file = disk.open(path, OpenHow::Read).map_err(on_own_files)?;
-    let end = file.len()?;
-    let mut magic = [0; MAGIC.len()];
-    file.read_exact_at(&mut magic, 0).map_err(cut_short)?;
-    if magic != *MAGIC {
-        return Err(damaged("not a snapshot"));
-    }
-    let mut at = MAGIC.len() as u64;
-    let meta = decode_snapshot_meta(&frame(file.as_ref(), &mut at)?)?;
-    let position = frame(file.as_ref(), &mut at)?;
+    let mut frames = Reader::open(file, MAGIC).map_err(cut_short)?;
+    let mut frame = || frames.frame().map_err(cut_short);
+    let meta = decode_snapshot_meta(&frame()?)?;
+    let position = frame()?;
     let word = |from: usize| {
         let bytes = position.get(from..).and_then(|rest| rest.first_chunk::<8>());
         bytes
@@ -328,9 +287,9 @@ fn read(disk: &dyn Disk, path: &Path) -> io::Result<(SnapshotMeta, Dump)> {
     let count = u64::from_be_bytes(word(16)?);
     let mut records = Vec::new();
     for _ in 0..count {
-        records.push(frame(file.as_ref(), &mut at)?);
+        records.push(frame()?);
     }
-    if at != end {
+    if !frames.is_at_end() {
         return Err(damaged("a snapshot with bytes behind its end"));
     }
     let dump = Dump {
@@ -339,24 +298,6 @@ fn read(disk: &dyn Disk, path: &Path) -> io::Result<(SnapshotMeta, Dump)> {
         records,
     };
     Ok((meta, dump))
-}
-
-fn frame(file: &dyn File, at: &mut u64) -> io::Result<Bytes> {
-    let mut header = [0; FRAME_HEADER_BYTES];
-    file.read_exact_at(&mut header, *at).map_err(cut_short)?;
-    let [l0, l1, l2, l3, c0, c1, c2, c3] = header;
-    let length = usize::try_from(u32::from_be_bytes([l0, l1, l2, l3])).map_err(io::Error::other)?;
-    if FRAME_BYTES_MAX < length {
-        return Err(damaged("a record in a snapshot is larger than any record"));
-    }
-    let mut bytes = vec![0; length];
-    file.read_exact_at(&mut bytes, *at + FRAME_HEADER_BYTES as u64)
-        .map_err(cut_short)?;
-    if crc32c::crc32c(&bytes) != u32::from_be_bytes([c0, c1, c2, c3]) {
-        return Err(damaged("a record in a snapshot does not fit its checksum"));
-    }
-    *at += (FRAME_HEADER_BYTES + length) as u64;
-    Ok(Bytes::from(bytes))
 }
 
 fn cut_short(error: io::Error) -> io::Error {

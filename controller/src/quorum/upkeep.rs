@@ -32,9 +32,14 @@ impl Quorum {
         let mut ticks = tokio::time::interval(INTERVAL);
         let mut age = Duration::ZERO;
         let mut asked = None;
+        let mut to_forget = self.to_forget.subscribe();
         loop {
-            ticks.tick().await;
-            age += INTERVAL;
+            tokio::select! {
+                biased;
+                _ = ticks.tick() => age += INTERVAL,
+                _ = to_forget.changed() => {}
+            }
+            let forgotten = to_forget.borrow_and_update().checked_sub(1);
             let (snapshot, purged) = {
                 let metrics = self.raft.metrics();
                 let seen = metrics.borrow_watched();
@@ -50,11 +55,14 @@ impl Quorum {
                 continue;
             }
             asked = None;
-            let done = if self.snapshot_is_due(age).await {
+            let done = if snapshot < forgotten || self.snapshot_is_due(age).await {
                 age = Duration::ZERO;
                 asked = Some(Asked::Snapshot(snapshot));
                 self.raft.trigger().snapshot().await
-            } else if let Some(upto) = snapshot.and_then(|end| self.store.surplus(end)) {
+            } else if let Some(upto) = snapshot
+                .and_then(|end| self.store.surplus(end))
+                .max(forgotten.filter(|_| purged < forgotten))
+            {
                 asked = Some(Asked::Purge(upto));
                 self.raft.trigger().purge_log(upto).await
             } else {
@@ -73,6 +81,11 @@ impl Quorum {
             return true;
         }
         GROWN_BYTES <= bytes && GROWN_FACTOR * self.snapshots.newest_bytes().await <= bytes
+    }
+
+    /// Puts a snapshot in the place of the log up to a position that is applied, so that nobody replays it again.
+    pub fn forget_upto(&self, position: u64) {
+        self.to_forget.send_replace(position);
     }
 
     /// Takes a snapshot now, whatever the policy says.

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use controller_core::voters::seats::{Part, Seat, Seats};
+use metadata::feature::Ranges;
 use metadata::ids::ControllerId;
 
 /// Addresses that were heard of and are remembered. What others say has no end.
@@ -61,6 +62,8 @@ pub struct Whereabouts {
     found: BTreeMap<ControllerId, String>,
     /// Of whom something was heard that nobody has looked into.
     news: BTreeSet<ControllerId>,
+    /// What each ran when it spoke last.
+    releases: BTreeMap<ControllerId, Ranges>,
 }
 
 impl Whereabouts {
@@ -73,6 +76,7 @@ impl Whereabouts {
             heard: BTreeSet::new(),
             found: BTreeMap::from([(me, contacts.own.clone())]),
             news: BTreeSet::new(),
+            releases: BTreeMap::new(),
         }
     }
 
@@ -103,6 +107,18 @@ impl Whereabouts {
     pub fn overhear(&mut self, id: ControllerId, address: &str) -> bool {
         let is_of_use = 0 <= id.0 && id != self.me && !address.is_empty() && self.heard.len() < HEARD_MAX;
         is_of_use && self.heard.insert((id, address.to_owned()))
+    }
+
+    /// A controller says what it runs.
+    pub fn hear_release(&mut self, id: ControllerId, levels: Ranges) {
+        if self.releases.len() < HEARD_MAX || self.releases.contains_key(&id) {
+            self.releases.insert(id, levels);
+        }
+    }
+
+    /// What it said last.
+    pub fn release_of(&self, id: ControllerId) -> Option<Ranges> {
+        self.releases.get(&id).cloned()
     }
 
     /// It did not answer there.

@@ -419,6 +419,20 @@ impl v1::admin_server::Admin for Admin {
         Ok(Response::new(self.forget_broker(request.into_inner()).await))
     }
 
+    async fn update_features(
+        &self,
+        request: Request<v1::UpdateFeaturesRequest>,
+    ) -> Result<Response<v1::UpdateFeaturesReply>, Status> {
+        Ok(Response::new(self.finalise(request.into_inner()).await))
+    }
+
+    async fn preview_election(
+        &self,
+        request: Request<v1::NamedPartition>,
+    ) -> Result<Response<v1::PreviewElectionReply>, Status> {
+        Ok(Response::new(self.preview(request.into_inner()).await))
+    }
+
     async fn change_voter(
         &self,
         request: Request<v1::ChangeVoterRequest>,

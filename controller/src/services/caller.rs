@@ -31,8 +31,9 @@ pub fn on_behalf_of(caller: Option<v1::Caller>) -> Asking {
         provenance: Provenance {
             actor: caller.principal,
             client_id: caller.client_id,
+            client_host: caller.client_host,
             request_id: caller.request_id,
-            wall_time_ms: 0,
+            ..Provenance::default()
         },
         requester: Some(requester),
     }

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tls::Tls;
 
 use super::observers::Observers;
+use crate::history::History;
 use crate::inbox::Inbox;
 use crate::published::Published;
 use crate::quorum::Quorum;
@@ -22,6 +23,8 @@ pub struct Desk {
     pub inbox: Inbox,
     /// The committed state.
     pub published: Arc<Published>,
+    /// Its past.
+    pub history: History,
     /// The quorum, for who leads.
     pub quorum: Arc<Quorum>,
     /// For topic ids and placements.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use controller_core::feed::Give;
-use metadata::dump::{DumpHeader, dump};
+use metadata::dump::DumpHeader;
 use metadata::ids::{MetadataOffset, Term};
 use metadata::image::Image;
 use millrace_proto::v1;
@@ -16,10 +16,9 @@ use tonic::{Request, Response, Status};
 use super::desk::Desk;
 use super::lineage;
 use crate::claims::Claims;
+use crate::pieces::pieces;
 use crate::quorum::Member;
 
-/// Records of a snapshot sent in one piece.
-const PIECE_BYTES: usize = 256 * 1024;
 const EVENTS_WAITING_MAX: usize = 16;
 
 /// Serves committed metadata.
@@ -92,6 +91,7 @@ fn status(desk: &Desk) -> v1::StatusReply {
         observers,
         others: addressing.others(),
         removed,
+        features: millrace_proto::convert::served_levels(),
         quarantine: desk.quarantine.lock().clone(),
         certificate_end_ms: (desk.held.iter())
             .flat_map(|tls| tls.certificates())
@@ -116,6 +116,7 @@ fn voting(desk: &Desk, voter: Member) -> v1::VoterStatus {
         log_end: log_end(desk, &voter),
         last_fetch_ms: voter.progress.answered_ago.map(millis),
         last_caught_up_ms: voter.progress.caught_up_ago.map(millis),
+        features: millrace_proto::convert::levels(desk.quorum.release_of(voter.id).unwrap_or_default()),
         address: voter.address,
         directory: voter.directory,
     }
@@ -155,10 +156,13 @@ impl Follower {
             let _ = self.events.send(Err(Status::failed_precondition(why))).await;
             return;
         }
-        let position = DumpHeader {
+        let mut position = DumpHeader {
             next_offset: MetadataOffset(request.next_offset.max(0)),
             last_term: Term(request.last_term),
         };
+        if request.history {
+            position = self.send_history().await.unwrap_or(position);
+        }
         let observed = request.broker.map(|broker| Observed::new(&self.desk, broker));
         // The stream ends when the other side goes; that is its normal end.
         let _ = self.stream(cluster_id, position, observed.as_ref()).await;
@@ -222,27 +226,28 @@ impl Follower {
     }
 
     async fn send_snapshot(&self, image: &Image) -> Result<(), Gone> {
-        let at = image.dump_header();
-        let piece = |records, last| {
-            Event::Snapshot(v1::SnapshotPiece {
-                next_offset: at.next_offset.0,
-                last_term: at.last_term.0,
-                records,
-                last,
-            })
-        };
-        let mut records = Vec::new();
-        let mut size_bytes = 0;
-        for record in dump(image) {
-            let bytes = record.encode();
-            size_bytes += bytes.len();
-            records.push(bytes);
-            if PIECE_BYTES <= size_bytes {
-                size_bytes = 0;
-                self.send(piece(std::mem::take(&mut records), false)).await?;
-            }
+        for piece in pieces(image) {
+            self.send(Event::Snapshot(piece)).await?;
         }
-        self.send(piece(records, true)).await
+        Ok(())
+    }
+
+    /// Sends all that is kept of the past, and says where that ends.
+    async fn send_history(&self) -> Option<DumpHeader> {
+        let (files, end) = self.desk.history.read().await?;
+        let events = self.events.clone();
+        let sending = tokio::task::spawn_blocking(move || {
+            let mut kept = files
+                .into_iter()
+                .flatten()
+                .filter(|event| !matches!(event, Event::Progress(_)));
+            kept.try_for_each(|event| {
+                events
+                    .blocking_send(Ok(v1::FollowEvent { event: Some(event) }))
+                    .ok()
+            })
+        });
+        sending.await.ok()?.map(|()| end)
     }
 }
 

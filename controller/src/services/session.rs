@@ -203,6 +203,15 @@ fn heartbeat(message: v1::Heartbeat) -> Result<Command, Malformed> {
         want_shutdown: message.want_shutdown,
         offline_directories: ids("offline_directories", &message.offline_directories, DirectoryId)?,
         full_directories: ids("full_directories", &message.full_directories, DirectoryId)?,
+        cordoned_directories: message
+            .cordoned
+            .map(|it| ids("cordoned", &it.ids, DirectoryId))
+            .transpose()?,
+        logs: message
+            .logs
+            .into_iter()
+            .map(TryInto::try_into)
+            .collect::<Result<_, _>>()?,
     }))
 }
 

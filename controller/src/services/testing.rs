@@ -49,6 +49,7 @@ pub async fn desk(dir: &Path, active: watch::Receiver<Option<Term>>, space: watc
         denials: Arc::new(Denials::new(&Metrics::new(clock.clone()), clock.clone())),
         inbox: Inbox::new(clock.clone(), active, space).0,
         published: Arc::new(Published::new(Image::default())),
+        history: crate::history::History::default(),
         quorum,
         entropy,
         clock,

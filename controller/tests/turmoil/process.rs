@@ -276,6 +276,7 @@ impl Parts {
         let published = Arc::new(Published::new(image.clone()));
         let outlets = Outlets {
             published: published.clone(),
+            history: controller::history::History::default(),
             active,
             quarantine: Arc::new(Mutex::new(None)),
             metrics: ControllerMetrics::new(clock.clone()),

@@ -72,21 +72,21 @@ spec:
           labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
             summary: "{{ $value }} partitions have no leader."
-            description: "Explained by: kubectl -n millrace exec statefulset/millrace-controller -- millrace status --check"
+            description: "Explained by: kubectl -n millrace exec statefulset/millrace-controller -- millrace explain"
         - alert: MillraceUnderMinIsr
           expr: 'sum(kafka_server_replicamanager_underminisrpartitioncount{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 1m
           labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
             summary: "{{ $value }} partitions take no writes with acks=all."
-            description: "Explained by: kubectl -n millrace exec statefulset/millrace-controller -- millrace status --check"
+            description: "Explained by: kubectl -n millrace exec statefulset/millrace-controller -- millrace explain"
         - alert: MillraceUnderReplicated
           expr: 'sum(kafka_server_replicamanager_underreplicatedpartitions{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 15m
           labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
             summary: "{{ $value }} partitions lack a replica."
-            description: "Explained by: kubectl -n millrace exec statefulset/millrace-controller -- millrace status"
+            description: "Explained by: kubectl -n millrace exec statefulset/millrace-controller -- millrace explain"
         - alert: MillraceUncleanElection
           expr: 'increase(kafka_controller_controllerstats_uncleanleaderelections_total{namespace="millrace",millrace_cluster="millrace"}[10m]) > 0'
           for: 0m

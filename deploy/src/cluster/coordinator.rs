@@ -19,7 +19,7 @@ use crate::terminal::printable;
 pub const LIMIT: Duration = Duration::from_secs(30);
 
 /// Where the coordinators of groups keep what they know.
-const OFFSETS: &str = "__consumer_offsets";
+pub const OFFSETS: &str = "__consumer_offsets";
 
 /// Where those of transactions do.
 pub const TRANSACTIONS: &str = "__transaction_state";

@@ -2,8 +2,8 @@
 //!
 //! Imports run down this list: `access` is how brokers are reached, `login` how somebody logs in, `client` one connection, `refusal` what a broker refuses, in words, and `again` how something
 //! is asked for again. On them stand `ask`, questions about a cluster, `acls`, those about its rules, and `connections`, one to each broker; on those whatever
-//! needs the right broker: `shortage`, `offsets`, `producer_id`, `coordinator`, `committed`, `transactions`. `controllers` goes
-//! past the brokers, `voters` either way.
+//! needs the right broker: `shortage`, `sizes`, `offsets`, `producer_id`, `coordinator`, `committed`, `transactions`. `controllers` goes
+//! past the brokers, and so do `quorum` and `past`, the metadata with its history; `voters` goes either way.
 
 pub mod access;
 pub mod acls;
@@ -16,9 +16,12 @@ pub mod controllers;
 pub mod coordinator;
 pub mod login;
 pub mod offsets;
+pub mod past;
 pub mod producer_id;
+pub mod quorum;
 pub mod refusal;
 pub mod shortage;
+pub mod sizes;
 pub mod transactions;
 pub mod voters;
 

@@ -31,7 +31,7 @@ pub async fn of(cluster: &mut Cluster, topic: &str, partition: i32) -> Option<St
 
 /// Why nothing can be asked of a partition, and who knows more.
 pub fn no_leader(topic: &str, partition: i32) -> String {
-    format!("{topic}-{partition} has no leader; `millrace status` says why")
+    format!("{topic}-{partition} has no leader; `millrace explain partition {topic}-{partition}` says why")
 }
 
 fn said(topic: &str, one: &PartitionView, limit: usize) -> Option<String> {

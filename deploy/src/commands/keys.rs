@@ -37,6 +37,8 @@ fn view(key: &Key) -> KeyView {
         of: match key.scope {
             Scope::Node => "node",
             Scope::Topic => "topic",
+            Scope::Group => "group",
+            Scope::ClientMetrics => "client-metrics",
         },
         state: match key.state {
             State::Served => "served",

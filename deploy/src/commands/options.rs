@@ -9,6 +9,7 @@ use tls::Tls;
 
 use crate::address::Address;
 use crate::cluster::access::Access;
+use crate::cluster::quorum::Quorum;
 use crate::outcome::Failure;
 use crate::typed::{List, all};
 
@@ -52,6 +53,40 @@ impl Bootstrap {
         }
         Ok(access)
     }
+}
+
+/// Where the cluster is, for what only its controllers can tell.
+#[derive(Debug, Args)]
+pub struct AtControllers {
+    /// Its brokers, and how it is spoken to.
+    #[command(flatten)]
+    pub bootstrap: Bootstrap,
+    /// Controllers to ask, HOST:PORT, separated by commas; left out, a broker is asked where they are.
+    #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
+    controllers: Vec<List<Address>>,
+}
+
+impl AtControllers {
+    /// Finds them.
+    ///
+    /// # Errors
+    /// When none answers.
+    pub async fn quorum(&self) -> Result<Quorum, Failure> {
+        Quorum::find(&self.bootstrap.access()?, all(&self.controllers)).await
+    }
+}
+
+/// `orders-3`, or `orders:3`: no name of a topic has a colon.
+///
+/// # Errors
+/// A sentence, where it is neither.
+pub fn partition_name(text: &str) -> Result<(String, i32), String> {
+    let split = text
+        .trim()
+        .rsplit_once(['-', ':'])
+        .filter(|(topic, _)| !topic.is_empty());
+    let named = split.and_then(|(topic, index)| Some((topic.to_owned(), index.parse().ok()?)));
+    named.ok_or_else(|| format!("{text:?} is not a partition as orders-3 is"))
 }
 
 /// By a file alone, or in plain text where there is none.

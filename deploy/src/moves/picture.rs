@@ -164,7 +164,13 @@ async fn disks(broker: &BrokerView, access: &Access) -> Option<(Access, Vec<Desc
     let mut client = Client::connect(&own).await.ok()?;
     client.wait_at_most(PATIENCE);
     let (_, answer) = client
-        .ask(5, &DescribeLogDirsRequest { topics: None })
+        .ask(
+            5,
+            &DescribeLogDirsRequest {
+                topics: None,
+                ..Default::default()
+            },
+        )
         .await
         .ok()?;
     Some((own, answer.results))

@@ -33,7 +33,7 @@ pub fn drain(picture: &Picture, leaving: &[i32]) -> Result<Targets, String> {
         while let Some(at) = replicas.iter().position(|id| leaving.contains(id)) {
             if placed.leader.is_none() {
                 return Err(format!(
-                    "{topic}-{index} has no leader to be copied from; `millrace status` says why"
+                    "{topic}-{index} has no leader to be copied from; `millrace explain partition {topic}-{index}` says why"
                 ));
             }
             let to = scales.best(placed, replicas, at);

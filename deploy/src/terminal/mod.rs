@@ -5,6 +5,7 @@
 //! does the end of every command. A command that others depend on waits for no reader either, see [`wait_for_nobody`].
 
 pub mod interrupt;
+pub mod origin;
 mod quoted;
 pub mod table;
 pub mod times;

@@ -143,7 +143,7 @@ fn a_broker_that_is_asked_to_stop_marks_its_directory_clean() {
 
     assert_eq!(ended.status.code(), Some(0));
     let mark = std::fs::read_to_string(&mark).unwrap();
-    assert!(mark.contains("\"brokerEpoch\":4"), "{mark}");
+    assert!(mark.contains("\"brokerEpoch\":5"), "{mark}");
 }
 
 /// A figure of the line that a broker ends with.
@@ -175,7 +175,7 @@ fn a_broker_that_is_asked_to_stop_twice_waits_no_longer_and_still_ends_in_order(
         "{said}"
     );
     let mark = std::fs::read_to_string(broker.data().join(".kafka_cleanshutdown")).unwrap();
-    assert!(mark.contains("\"brokerEpoch\":4"), "{mark}");
+    assert!(mark.contains("\"brokerEpoch\":5"), "{mark}");
 }
 
 /// R1.27, R1.16: brokers whose controllers were gone waited for them five minutes.
@@ -195,7 +195,7 @@ fn a_broker_that_no_controller_answers_stops_after_a_session_timeout_and_in_orde
     assert!(said.contains("cause=NoControllerAnswers"), "{said}");
     assert!(1500 <= figure(&said, "took_ms"), "{said}");
     let mark = std::fs::read_to_string(broker.data().join(".kafka_cleanshutdown")).unwrap();
-    assert!(mark.contains("\"brokerEpoch\":4"), "{mark}");
+    assert!(mark.contains("\"brokerEpoch\":5"), "{mark}");
 }
 
 /// Everything is stopped at once, as when a machine shuts down. Brokers waited a session timeout for controllers that were
@@ -221,11 +221,11 @@ fn a_broker_that_is_stopped_before_it_is_registered_leaves_the_mark_that_it_foun
 
     let (first, status) = ended.again_without_an_answer();
     assert_eq!(status.code(), Some(0));
-    assert_eq!((first.previous_epoch, first.unserved.len()), (Some(4), 0));
+    assert_eq!((first.previous_epoch, first.unserved.len()), (Some(5), 0));
 
     let (second, status) = ended.again_without_an_answer();
     assert_eq!(status.code(), Some(0));
-    assert_eq!(second.previous_epoch, Some(4));
+    assert_eq!(second.previous_epoch, Some(5));
     assert_eq!(second.unserved, std::slice::from_ref(&first.incarnation));
 
     let (third, _) = ended.again_without_an_answer();
@@ -273,4 +273,21 @@ fn a_broker_whose_log_directories_all_fail_at_once_says_so_once() {
     let told = said.lines().filter(|line| line.contains("ERROR"));
     let told = told.filter(|line| line.contains("every log directory is offline"));
     assert_eq!(told.count(), 1, "{said}");
+}
+
+/// BC-132, R4.89.
+#[test]
+fn a_broker_that_meets_a_newer_level_says_what_it_lacks_and_what_to_do() {
+    let mut broker = Broker::start(&[]);
+    let name = metadata::feature::MILLRACE_VERSION.to_owned();
+    broker
+        .controller()
+        .append_of_a_newer_release(metadata::record::Record::FeatureLevelSet { name, level: 99 });
+
+    let (status, said) = broker.ends();
+
+    assert_eq!(status.code(), Some(1), "{said}");
+    for part in ["millrace.version", "99", "0 to 2", "newer release"] {
+        assert!(said.contains(part), "{part}: {said}");
+    }
 }

@@ -66,7 +66,7 @@ impl FakeController {
             is_silent: Arc::default(),
             is_clinging: Arc::default(),
         };
-        controller.append(metadata::feature::bootstrap_records(1));
+        controller.append(metadata::feature::bootstrap_records(1, &[]));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let served = controller.clone();
@@ -127,6 +127,17 @@ impl FakeController {
 
     /// Commits records; gives the offset behind them.
     pub fn append(&self, records: Vec<Record>) -> i64 {
+        self.commit(records, |image, batch| {
+            image.apply(batch, Term(1)).unwrap();
+        })
+    }
+
+    /// Commits a record that only a newer release can replay.
+    pub fn append_of_a_newer_release(&self, record: Record) {
+        self.commit(vec![record], |image, _| image.next_offset.0 += 1);
+    }
+
+    fn commit(&self, records: Vec<Record>, apply: fn(&mut Image, &MetadataBatch)) -> i64 {
         let mut state = self.state.lock();
         let batch = MetadataBatch {
             decided_in_term: Term(1),
@@ -134,7 +145,7 @@ impl FakeController {
             provenance: Provenance::default(),
             records,
         };
-        state.image.apply(&batch, Term(1)).unwrap();
+        apply(&mut state.image, &batch);
         state.batches.push(batch);
         let end = state.image.next_offset.0;
         self.end.send_replace(end);
@@ -348,6 +359,20 @@ impl Session for FakeController {
 
 #[tonic::async_trait]
 impl Admin for FakeController {
+    async fn update_features(
+        &self,
+        _: Request<v1::UpdateFeaturesRequest>,
+    ) -> Result<Response<v1::UpdateFeaturesReply>, Status> {
+        Ok(Response::new(v1::UpdateFeaturesReply::default()))
+    }
+
+    async fn preview_election(
+        &self,
+        _: Request<v1::NamedPartition>,
+    ) -> Result<Response<v1::PreviewElectionReply>, Status> {
+        Err(Status::unimplemented("brokers do not ask for it"))
+    }
+
     async fn create_topics(
         &self,
         request: Request<v1::CreateTopicsRequest>,

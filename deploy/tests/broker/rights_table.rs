@@ -348,6 +348,9 @@ pub const ROWS: &[Row] = &[
     row(ApiKey::RemoveRaftVoter, &[on_cluster(Alter)], |peer, _| {
         say(peer, 0, &messages::RemoveRaftVoterRequest::default())
     }),
+    row(ApiKey::UpdateFeatures, &[on_cluster(Alter)], |peer, _| {
+        say(peer, 2, &messages::UpdateFeaturesRequest::default())
+    }),
     row(ApiKey::UnregisterBroker, &[on_cluster(Alter)], |peer, _| {
         say(peer, 0, &messages::UnregisterBrokerRequest::default())
     }),

@@ -601,7 +601,7 @@ async fn a_reader_with_a_timeout_waits_no_longer_for_whatever_it_is() {
     assert_eq!(in_group, expected(joining));
     assert_eq!(
         alone,
-        expected("orders-1 has no leader; `millrace status` says why")
+        expected("orders-1 has no leader; `millrace explain partition orders-1` says why")
     );
 }
 
@@ -624,7 +624,7 @@ async fn a_reader_of_a_partition_without_a_leader_says_so_and_waits() {
         let line = told.next_line().await.unwrap().unwrap();
         assert_eq!(
             line,
-            "waiting: orders-1 has no leader; `millrace status` says why"
+            "waiting: orders-1 has no leader; `millrace explain partition orders-1` says why"
         );
         assert_eq!(reader.try_wait().unwrap(), None, "it waits");
     }

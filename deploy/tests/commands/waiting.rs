@@ -104,7 +104,7 @@ async fn a_reader_shows_what_has_a_leader_and_says_what_has_none() {
     assert_eq!(reader.answer.next_line().await.unwrap().unwrap(), "v");
     assert_eq!(
         reader.told().await,
-        "waiting: orders-1 has no leader; `millrace status` says why"
+        "waiting: orders-1 has no leader; `millrace explain partition orders-1` says why"
     );
     assert_eq!(reader.child.try_wait().unwrap(), None, "it waits");
 

@@ -25,6 +25,10 @@ pub struct Provenance {
     pub actor: String,
     /// The client id that the caller gave.
     pub client_id: String,
+    /// The address that the caller came from. Empty when there is none.
+    pub client_host: String,
+    /// What made the controller decide so, for people. Empty where the records say it all.
+    pub reason: String,
     /// Names one forwarded request, so that a retry gets its own result. Empty when there is none.
     pub request_id: String,
     /// Milliseconds since 1970 on the deciding controller. Never read by a decision.

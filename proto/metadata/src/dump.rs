@@ -55,6 +55,8 @@ impl Image {
         }
         for record in records {
             image.change(&record, &mut touched)?;
+            // Nobody asks, and a million names take their time.
+            touched.partitions.clear();
         }
         Ok(image)
     }
@@ -69,7 +71,13 @@ pub fn dump(image: &Image) -> impl Iterator<Item = Record> + '_ {
             name: name.clone(),
             level: *level,
         });
-    let brokers = image.brokers.iter().map(|(id, broker)| registered(*id, broker));
+    let brokers = image.brokers.iter().flat_map(|(id, broker)| {
+        let cordoned = (!broker.cordoned.is_empty()).then(|| Record::DirectoriesCordoned {
+            broker: *id,
+            directories: broker.cordoned.clone(),
+        });
+        std::iter::once(registered(*id, broker)).chain(cordoned)
+    });
     let topics = image
         .topics
         .values()

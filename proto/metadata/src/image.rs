@@ -14,7 +14,7 @@ use crate::ids::{
     ProducerId, Term, TopicId,
 };
 use crate::lookup::Lookup;
-pub use crate::partition::Partition;
+pub use crate::partition::{LogReach, LogReport, Partition};
 use crate::record::{ConfigResource, Endpoint, LevelRange};
 
 /// The whole metadata of a cluster at one offset.
@@ -59,6 +59,8 @@ pub struct Broker {
     pub rack: Option<String>,
     /// Online log directories.
     pub directories: Vec<DirectoryId>,
+    /// Those that get no new replicas, as the broker said last (R3.83).
+    pub cordoned: Vec<DirectoryId>,
     /// Not trusted with leadership or in-sync membership.
     pub fenced: bool,
     /// Shutting down in order.
@@ -147,6 +149,15 @@ impl Image {
     /// Whether a broker gets no new replicas (R3.83).
     #[must_use]
     pub fn is_cordoned(&self, broker: BrokerId) -> bool {
+        let is_closed = |it: &Arc<Broker>| {
+            !it.cordoned.is_empty() && it.directories.iter().all(|one| it.cordoned.contains(one))
+        };
+        self.is_cordoned_at_run_time(broker) || self.brokers.get(&broker).is_some_and(is_closed)
+    }
+
+    /// Whether its override says `*`, which needs no word of the broker.
+    #[must_use]
+    pub fn is_cordoned_at_run_time(&self, broker: BrokerId) -> bool {
         let given = self.config(&ConfigResource::Broker(broker), crate::moves::CORDONED);
         given.is_some_and(|given| given.trim() == crate::moves::ALL)
     }

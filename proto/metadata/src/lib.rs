@@ -2,7 +2,8 @@
 //! feature levels, and who may do what.
 //!
 //! Reading order: [`record`] (what is said), [`image`] (what it adds up to), [`replay`] (how), [`batch`] and
-//! [`codec`] (how it is carried), [`dump`] and [`delta`] (how it is handed on).
+//! [`codec`] (how it is carried), [`dump`] and [`delta`] (how it is handed on), [`history`] and
+//! [`explain`] (how people look at it).
 //!
 //! Pure. Never here: IO, clocks, entropy, threads, async, hash order, Kafka wire types, gRPC types.
 
@@ -12,7 +13,10 @@ pub mod codec;
 pub mod config;
 pub mod delta;
 pub mod dump;
+pub mod explain;
 pub mod feature;
+pub mod finalising;
+pub mod history;
 pub mod ids;
 pub mod image;
 pub mod lookup;
@@ -25,3 +29,4 @@ pub mod principal;
 pub mod record;
 pub mod replay;
 pub mod uuid;
+pub mod what_if;

@@ -2,13 +2,11 @@
 //!
 //! Derived from the topics and kept in step by replay; never a second source of truth.
 
-use imbl::OrdSet;
+use imbl::{OrdMap, OrdSet};
 
 use crate::ids::{BrokerId, PartitionId, PartitionIndex, TopicId};
 use crate::partition::Partition;
 use crate::uuid::Uuid;
-
-type ByBroker = OrdSet<(BrokerId, PartitionId)>;
 
 /// The index. Asking costs no more than the answer is long.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,22 +21,22 @@ pub struct Lookup {
 impl Lookup {
     /// Partitions with a replica on this broker, in order.
     pub fn assigned_to(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
-        of(&self.assigned, broker)
+        self.assigned.of(broker)
     }
 
     /// Partitions that have this broker in sync, in order.
     pub fn in_sync_on(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
-        of(&self.in_sync, broker)
+        self.in_sync.of(broker)
     }
 
     /// Partitions that have this broker among the eligible leader replicas, in order.
     pub fn eligible_on(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
-        of(&self.eligible, broker)
+        self.eligible.of(broker)
     }
 
     /// Partitions that this broker leads, in order.
     pub fn led_by(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
-        of(&self.led, broker)
+        self.led.of(broker)
     }
 
     /// Partitions without a leader, in order.
@@ -52,46 +50,116 @@ impl Lookup {
         self.leaderless.len()
     }
 
-    /// Replaces what was known of a partition.
-    pub(crate) fn replace(&mut self, id: PartitionId, before: Option<&Partition>, after: Option<&Partition>) {
-        if let Some(partition) = before {
-            self.each_part(partition, |set, broker| {
-                set.remove(&(broker, id));
-            });
-            self.leaderless.remove(&id);
-        }
-        if let Some(partition) = after {
-            self.each_part(partition, |set, broker| {
-                set.insert((broker, id));
-            });
-            if partition.leader.is_none() {
-                self.leaderless.insert(id);
-            }
-        }
+    /// Whether nothing has changed about who is without a leader since one was made from the other. It costs nothing.
+    #[must_use]
+    pub fn shares_leaderless(&self, other: &Self) -> bool {
+        self.leaderless.ptr_eq(&other.leaderless)
     }
 
-    fn each_part(&mut self, partition: &Partition, change: impl Fn(&mut ByBroker, BrokerId)) {
-        for broker in &partition.replicas {
-            change(&mut self.assigned, *broker);
+    /// Replaces what was known of a partition. Only what differs is touched: a fenced broker changes tens of thousands.
+    pub(crate) fn replace(&mut self, id: PartitionId, before: Option<&Partition>, after: Option<&Partition>) {
+        let sets = [
+            &mut self.assigned,
+            &mut self.in_sync,
+            &mut self.eligible,
+            &mut self.led,
+        ];
+        for ((set, was), is) in sets.into_iter().zip(parts(before)).zip(parts(after)) {
+            for broker in was.iter().filter(|broker| !is.contains(broker)) {
+                set.remove(*broker, id);
+            }
+            for broker in is.iter().filter(|broker| !was.contains(broker)) {
+                set.insert(*broker, id);
+            }
         }
-        for broker in &partition.in_sync {
-            change(&mut self.in_sync, *broker);
-        }
-        for broker in &partition.eligible {
-            change(&mut self.eligible, *broker);
-        }
-        if let Some(leader) = partition.leader {
-            change(&mut self.led, leader);
+        match [before, after].map(|it| it.is_some_and(|it| it.leader.is_none())) {
+            [false, true] => drop(self.leaderless.insert(id)),
+            [true, false] => drop(self.leaderless.remove(&id)),
+            _ => {}
         }
     }
 }
 
-fn of(set: &ByBroker, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
-    let at = |topic, index| {
-        let index = PartitionIndex(index);
-        (broker, PartitionId { topic, index })
-    };
-    let first = at(TopicId(Uuid::ZERO), 0);
-    let last = at(TopicId(Uuid(u128::MAX)), i32::MAX);
-    set.range(first..=last).map(|(_, partition)| *partition)
+fn parts(partition: Option<&Partition>) -> [&[BrokerId]; 4] {
+    partition.map_or([&[]; 4], |it| {
+        [&it.replicas, &it.in_sync, &it.eligible, it.leader.as_slice()]
+    })
+}
+
+/// Pairs of a broker and a partition. Neighbours in a topic share an entry, a bit each: a million partitions are seven million pairs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct ByBroker(OrdMap<(TopicOn, i32), u64>);
+
+type TopicOn = (BrokerId, TopicId);
+
+impl ByBroker {
+    /// The entry, named by its first index, and the bit.
+    fn place(broker: BrokerId, id: PartitionId) -> ((TopicOn, i32), u64) {
+        (((broker, id.topic), id.index.0 & !63), 1 << (id.index.0 & 63))
+    }
+
+    fn insert(&mut self, broker: BrokerId, id: PartitionId) {
+        let (key, bit) = Self::place(broker, id);
+        match self.0.get_mut(&key) {
+            Some(bits) => *bits |= bit,
+            None => drop(self.0.insert(key, bit)),
+        }
+    }
+
+    fn remove(&mut self, broker: BrokerId, id: PartitionId) {
+        let (key, bit) = Self::place(broker, id);
+        match self.0.get_mut(&key) {
+            Some(bits) if *bits != bit => *bits &= !bit,
+            _ => drop(self.0.remove(&key)),
+        }
+    }
+
+    fn of(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
+        let [first, last] =
+            [(0, 0), (u128::MAX, i32::MAX)].map(|(topic, index)| ((broker, TopicId(Uuid(topic))), index));
+        self.0
+            .range(first..=last)
+            .flat_map(|(&((_, topic), first), &bits)| {
+                let rests = std::iter::successors(Some(bits), |rest| {
+                    Some(rest & (rest - 1)).filter(|rest| *rest != 0)
+                });
+                rests.map(move |rest| PartitionId {
+                    topic,
+                    index: PartitionIndex(first + rest.trailing_zeros().cast_signed()),
+                })
+            })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn bits_are_a_set(steps in prop::collection::vec((any::<bool>(), 0..2, 0..2_u128, prop_oneof![0..3, 61..67, 126..130]), 0..200)) {
+            let (mut bits, mut set, mut anew) = (ByBroker::default(), BTreeSet::new(), ByBroker::default());
+            for (is_in, broker, topic, index) in steps {
+                let (broker, id) = (BrokerId(broker), PartitionId { topic: TopicId(Uuid(topic)), index: PartitionIndex(index) });
+                if is_in {
+                    bits.insert(broker, id);
+                    set.insert((broker, id));
+                } else {
+                    bits.remove(broker, id);
+                    set.remove(&(broker, id));
+                }
+            }
+            let listed = (0..2).map(BrokerId).flat_map(|broker| bits.of(broker).map(move |id| (broker, id)));
+            prop_assert!(listed.eq(set.iter().copied()));
+            set.into_iter().for_each(|(broker, id)| anew.insert(broker, id));
+            prop_assert_eq!(bits, anew);
+        }
+    }
 }

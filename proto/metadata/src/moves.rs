@@ -1,6 +1,6 @@
 //! The keys that say where replicas may move, and how fast. Brokers, controllers and the command line share them.
 
-/// Of one broker: which of its directories get no new replicas. Only [`ALL`] is served.
+/// Of one broker: which of its directories get no new replicas.
 pub const CORDONED: &str = "cordoned.log.dirs";
 
 /// In place of a list: every directory, or every replica.

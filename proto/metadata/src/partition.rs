@@ -36,6 +36,19 @@ impl Partition {
         !self.adding.is_empty() || !self.removing.is_empty()
     }
 
+    /// Whether a replica is known to hold all that is committed: it is in sync or eligible.
+    #[must_use]
+    pub fn has_everything(&self, broker: BrokerId) -> bool {
+        self.in_sync.contains(&broker) || self.eligible.contains(&broker)
+    }
+
+    /// Whether the change from `before` elected a leader that may lack committed records (R3.14).
+    #[must_use]
+    pub fn was_elected_uncleanly(&self, before: &Self) -> bool {
+        self.recovery == LeaderRecovery::Recovering
+            && self.leader.is_some_and(|leader| !before.has_everything(leader))
+    }
+
     /// The directory that holds the replica on this broker; nothing where it has none.
     #[must_use]
     pub fn directory_on(&self, broker: BrokerId) -> Option<DirectoryId> {
@@ -52,4 +65,24 @@ pub enum LeaderRecovery {
     Recovered,
     /// The leader may lack committed data: it was elected uncleanly (R3.14).
     Recovering,
+}
+
+/// Where the log of a replica ends. Of two, the greater one has what a later leader wrote, or more of the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LogReach {
+    /// In which leadership its last record was written; `None` without records.
+    pub last_epoch: Option<LeaderEpoch>,
+    /// Behind its last record.
+    pub end: i64,
+}
+
+/// What a broker says of its replica of a partition that has no leader, or is about to depend on it alone. It is never in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogReport {
+    /// The leader epoch of the partition when it looked.
+    pub leader_epoch: LeaderEpoch,
+    /// Where its log ends.
+    pub reach: LogReach,
+    /// It knows that everything below was committed, whether it has it or not.
+    pub committed_end: i64,
 }

@@ -97,6 +97,13 @@ pub enum Record {
     },
     /// The credentials that a cluster begins with were written; it happens once.
     AccessBegun,
+    /// These log directories of a broker, and no others, get no new replicas (R3.83). It outlasts a restart.
+    DirectoriesCordoned {
+        /// Whose.
+        broker: BrokerId,
+        /// Sorted.
+        directories: Vec<DirectoryId>,
+    },
 }
 
 /// A network address under a listener name.

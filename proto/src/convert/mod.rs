@@ -3,8 +3,11 @@
 
 mod config;
 mod endpoint;
+mod levels;
+mod logs;
 mod topic;
 
+pub use levels::{levels, levels_of_controller, served_levels};
 pub use topic::partition;
 
 /// A field that does not say what it must.

@@ -132,6 +132,7 @@ impl Controller {
                 self.end_sessions(at, out);
             }
             Effect::Silent { .. } => out.push(Output::Mark(Mark::BrokerFenced)),
+            Effect::ElectedUncleanly(survey) => out.push(Output::Fact(Fact::ElectedUncleanly(survey))),
             Effect::DecisionFailed { command, message } => {
                 self.alarm(format!("deciding {command:?} failed: {message}"), out);
             }

@@ -19,13 +19,25 @@ pub const OF_CLEANING: &[Mark] = &[
     Mark::EndedAtCleanersRename,
 ];
 
+/// Of upgrades and unclean elections: likewise.
+pub const OF_VERSIONS: &[Mark] = &[
+    Mark::BetterLogElected,
+    Mark::LevelRaised,
+    Mark::LevelLowered,
+    Mark::NewRecordWritten,
+];
+
 /// Reached only in rarer runs than those of the corpus: named here so that nobody takes them for covered.
 pub const NOT_REQUIRED: &[Mark] = &[Mark::TwoQuorumLeaders, Mark::TailLost, Mark::LogBegunAnew];
 
 /// The names of the required marks that were not reached.
 #[must_use]
 pub fn missing(marks: &Marks) -> Vec<&'static str> {
-    let is_required = |mark: &Mark| ![NOT_REQUIRED, OF_ROT, OF_CLEANING].concat().contains(mark);
+    let is_required = |mark: &Mark| {
+        ![NOT_REQUIRED, OF_ROT, OF_CLEANING, OF_VERSIONS]
+            .concat()
+            .contains(mark)
+    };
     let missing = marks.missing().filter(is_required);
     missing.map(Mark::name).collect()
 }

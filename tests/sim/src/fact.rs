@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use broker_core::offsets::Offset;
 use broker_core::transaction::Decision;
+use controller_core::command::Survey;
 use metadata::ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, MetadataOffset, PartitionEpoch,
     PartitionId, Term, TopicId,
 };
-use metadata::image::Image;
+use metadata::image::{Image, LogReach};
 
 use crate::digest::Digest;
 
@@ -124,6 +125,17 @@ pub enum Grant {
 /// Something that happened.
 #[derive(Clone, Debug)]
 pub enum Fact {
+    /// The active controller has committed an unclean election.
+    ElectedUncleanly(Survey),
+    /// What the logs held that it chose among.
+    Weighed {
+        /// Of which.
+        partition: PartitionId,
+        /// Who was elected.
+        leader: BrokerId,
+        /// As they are on the disks.
+        logs: Vec<(BrokerId, LogReach)>,
+    },
     /// A controller's committed image moved.
     Committed {
         /// Whose.
@@ -474,6 +486,7 @@ impl Fact {
             Self::Truncated { by, partition, to } => {
                 format!("{by:?} cut partition {} back to {to}", partition.index)
             }
+            Self::ElectedUncleanly(survey) => survey.to_string(),
             Self::Alarm { by, what } => format!("{by} calls for help: {what}"),
             _ => return None,
         })

@@ -126,6 +126,14 @@ marks! {
     AbortedPassedOver = "aborted_passed_over",
     /// It was told that an open transaction may change an offset.
     OffsetUnstable = "offset_unstable",
+    /// An unclean election passed over a replica for one with a better log.
+    BetterLogElected = "better_log_elected",
+    /// A newer release was finalised.
+    LevelRaised = "level_raised",
+    /// A level was lowered.
+    LevelLowered = "level_lowered",
+    /// Something was written that only the newer release reads.
+    NewRecordWritten = "new_record_written",
 }
 
 /// How often each was reached.

@@ -66,6 +66,10 @@ pub enum FaultKind {
     Reassign,
     /// A broker ends, with its power if it may, at some write, sync or rename of a cleaning.
     CleanerCrash,
+    /// Brokers are rolled to a newer release and back, while its level is finalised, used and lowered.
+    Upgrade,
+    /// A partition loses its followers and then its leader, and has an unclean election.
+    LoseInSync,
 }
 
 impl FaultKind {
@@ -97,6 +101,8 @@ impl FaultKind {
         Self::StopAll,
         Self::Reassign,
         Self::CleanerCrash,
+        Self::Upgrade,
+        Self::LoseInSync,
     ];
 
     /// Whether it is the wish of an operator; which of these there are is drawn by themselves.
@@ -115,6 +121,8 @@ impl FaultKind {
             Self::StopAll => Some(Extra::StopAll),
             Self::Reassign => Some(Extra::Reassign),
             Self::CleanerCrash => Some(Extra::Compaction),
+            Self::Upgrade => Some(Extra::Upgrades),
+            Self::LoseInSync => Some(Extra::Unclean),
             _ => None,
         }
     }
@@ -149,6 +157,8 @@ impl FaultKind {
             Self::StopAll => "stop-all",
             Self::Reassign => "reassign",
             Self::CleanerCrash => "cleaner-crash",
+            Self::Upgrade => "upgrade",
+            Self::LoseInSync => "lose-in-sync",
         }
     }
 
@@ -205,6 +215,10 @@ pub enum Extra {
     Compaction,
     /// Transactions, and the topic of their coordinators.
     Transactions,
+    /// A cluster that begins with an older release.
+    Upgrades,
+    /// Topics that allow unclean elections.
+    Unclean,
 }
 
 impl Extra {
@@ -220,6 +234,8 @@ impl Extra {
         Self::Reassign,
         Self::Compaction,
         Self::Transactions,
+        Self::Upgrades,
+        Self::Unclean,
     ];
 
     /// The name on the command line.
@@ -236,6 +252,8 @@ impl Extra {
             Self::Reassign => "reassign",
             Self::Compaction => "compaction",
             Self::Transactions => "transactions",
+            Self::Upgrades => "upgrades",
+            Self::Unclean => "unclean",
         }
     }
 
@@ -339,6 +357,10 @@ pub struct Plan {
     pub compaction: Option<Compaction>,
     /// Transactions; most runs with groups have them.
     pub transactions: Option<Transactions>,
+    /// Whether the brokers begin with an older release.
+    pub upgrades: bool,
+    /// Whether unclean elections are allowed; few runs do.
+    pub unclean: bool,
     /// How the network behaves.
     pub weather: Weather,
     /// Of a thousand proposals so many are refused out of the blue.
@@ -370,10 +392,7 @@ impl Plan {
             topics: (0..count(&mut chance, 1, 2))
                 .map(|_| count(&mut chance, 1, 3))
                 .collect(),
-            directories: match limits.without.contains(&Extra::Directories) {
-                true => 1,
-                false => count(&mut Chance::of(seed, "directories"), 1, 3),
-            },
+            directories: directories(seed, limits),
             replication,
             min_in_sync: if replication == 3 {
                 count(&mut chance, 1, 4).clamp(1, 2)
@@ -398,17 +417,30 @@ impl Plan {
             groups: groups(seed).filter(|_| !limits.without.contains(&Extra::Groups)),
             compaction: compaction(seed, limits),
             transactions: transactions(seed, limits),
+            upgrades: is_played(seed, limits, FaultKind::Upgrade, 150),
+            unclean: false,
             weather: weather(&mut chance),
             refused_per_mille: *chance.pick(&[0, 0, 20, 100]),
             safety: millis(chance.between(8_000, 20_000)),
             converge_max: Duration::from_secs(60),
             faults: Vec::new(),
         };
+        if is_played(seed, limits, FaultKind::LoseInSync, 60) {
+            plan.allow_unclean();
+        }
         plan.draw_faults(seed, limits);
         if let Some(longest) = limits.safety_max {
             plan.safety = plan.safety.min(longest);
         }
         plan
+    }
+
+    /// Only clients that go on whatever is lost take part, and whoever is silent is given up soon.
+    fn allow_unclean(&mut self) {
+        self.unclean = true;
+        (self.groups, self.transactions, self.compaction) = (None, None, None);
+        (self.idempotent, self.plain, self.readers, self.min_in_sync) = (0, 2, 0, 1);
+        (self.lag_max, self.session_timeout) = (Duration::from_secs(1), Duration::from_millis(1500));
     }
 
     fn draw_faults(&mut self, seed: u64, limits: &Limits) {
@@ -461,6 +493,8 @@ impl Plan {
             let mut chance = Chance::of(seed, kind.name());
             let is_drawn = match kind {
                 FaultKind::CleanerCrash => self.compaction.is_some(),
+                FaultKind::Upgrade => self.upgrades,
+                FaultKind::LoseInSync => self.unclean,
                 _ => chance.per_mille(500),
             };
             if !is_drawn {
@@ -516,6 +550,22 @@ impl Plan {
             self.safety.as_secs_f32(),
             faults.join(" "),
         )
+    }
+}
+
+/// Whether a run is one of the few with a kind of fault that shapes all of it.
+fn is_played(seed: u64, limits: &Limits, kind: FaultKind, per_mille: u64) -> bool {
+    let is_allowed = kind.extra().is_some_and(|extra| !limits.without.contains(&extra));
+    match &limits.only {
+        Some(only) => only.contains(&kind),
+        None => is_allowed && Chance::of(seed, &format!("with {}", kind.name())).per_mille(per_mille),
+    }
+}
+
+fn directories(seed: u64, limits: &Limits) -> usize {
+    match limits.without.contains(&Extra::Directories) {
+        true => 1,
+        false => usize::try_from(Chance::of(seed, "directories").between(1, 3)).expect("few"),
     }
 }
 

@@ -9,6 +9,7 @@ use broker_core::{group, transaction};
 use controller_core::command::{CreateTopics, NewTopic};
 use controller_core::settings;
 use metadata::config::{NodeConfig, NodeId, Role, TopicDefaults};
+use metadata::feature::{MILLRACE_VERSION, Ranges, TRANSACTION_VERSION};
 use metadata::ids::{BrokerId, ControllerId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
@@ -109,6 +110,11 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
     settings::Settings {
         authorizer: None,
         initial_credentials: Vec::new(),
+        initial_levels: [MILLRACE_VERSION, TRANSACTION_VERSION]
+            .iter()
+            .filter(|_| plan.upgrades)
+            .map(|name| ((*name).to_owned(), 0))
+            .collect(),
         mutation_window: Duration::from_secs(11),
         cluster_id: CLUSTER.to_owned(),
         session_timeout: plan.session_timeout,
@@ -129,7 +135,7 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
 
 /// The configuration of a broker.
 #[must_use]
-pub fn broker_config(plan: &Plan, id: i32) -> Config {
+pub fn broker_config(plan: &Plan, id: i32, levels: Ranges) -> Config {
     let controllers = (0..plan.topology.controllers).map(|place| ControllerId(controller_number(place)));
     let log = LogConfig {
         segment_bytes: plan.segment_bytes,
@@ -141,6 +147,7 @@ pub fn broker_config(plan: &Plan, id: i32) -> Config {
     };
     Config {
         me: BrokerId(id),
+        levels,
         controllers: controllers.collect(),
         lag_max: plan.lag_max,
         timing: Timing {
@@ -201,12 +208,19 @@ pub fn topic_name(plan: &Plan, place: usize) -> String {
 pub fn topic(plan: &Plan, place: usize, entropy: u128) -> CreateTopics {
     let number = |count: usize| Some(i32::try_from(count).expect("few"));
     let (name, partitions) = topics(plan).swap_remove(place);
+    let minimum = [(MIN_IN_SYNC.to_owned(), Some(plan.min_in_sync.to_string()))];
+    let unclean = plan.unclean.then(|| {
+        (
+            "unclean.leader.election.enable".to_owned(),
+            Some("true".to_owned()),
+        )
+    });
     CreateTopics {
         topics: vec![NewTopic {
             name,
             partitions: number(partitions),
             replication_factor: number(plan.replication),
-            configs: vec![(MIN_IN_SYNC.to_owned(), Some(plan.min_in_sync.to_string()))],
+            configs: minimum.into_iter().chain(unclean).collect(),
             ..NewTopic::default()
         }],
         validate_only: false,

@@ -86,6 +86,26 @@ fn brokers_that_end_at_writes_syncs_and_renames_of_their_cleaner_keep_the_newest
 }
 
 #[test]
+fn levels_change_while_brokers_are_rolled_and_unclean_elections_take_the_best_log() {
+    let mut marks = Marks::default();
+    for kind in [FaultKind::Upgrade, FaultKind::LoseInSync] {
+        let limits = Limits {
+            only: Some(vec![kind, FaultKind::HandOver]),
+            topology: Some(Topology {
+                controllers: 3,
+                brokers: 3,
+            }),
+            without: Extra::ALL.to_vec(),
+            ..Limits::default()
+        };
+        (1..7).for_each(|seed| marks.add(&must_hold(seed, &limits).marks));
+    }
+    for mark in corpus::OF_VERSIONS {
+        assert!(0 < marks.count(*mark), "never reached: {}", mark.name());
+    }
+}
+
+#[test]
 fn a_seed_decides_everything() {
     for seed in [3, 7, 21] {
         let (one, other) = (run(seed, &Limits::default()), run(seed, &Limits::default()));

@@ -81,6 +81,8 @@ pub enum Event {
     /// Another broker waits until this one has applied that it leaves (R1.25): the controller must hear of it now, not
     /// with the next heartbeat.
     OtherLeaves,
+    /// The next heartbeat has something to say that the controller may be waiting for.
+    News,
     /// The first image is published, the logs are recovered, every lane is ready.
     LogsRecovered,
     /// A log directory failed.

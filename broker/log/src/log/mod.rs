@@ -9,6 +9,7 @@ mod cleanliness;
 mod copy;
 mod dirt;
 mod epochs_file;
+mod expiry;
 mod replace;
 mod retention;
 mod roll;
@@ -46,8 +47,9 @@ pub use self::append::{AppendOutcome, Appended, FollowerAppended, LeaderAppend, 
 pub use self::copy::{CopyProgress, LogCopy, WholeCopy};
 pub use self::dirt::{Dirt, Due};
 pub(crate) use self::epochs_file::write_epochs;
+pub use self::expiry::{Retention, RetentionRule};
 pub use self::replace::Replaced;
-pub use self::retention::{DeletedSegment, RetentionRule};
+pub use self::retention::DeletedSegment;
 pub(crate) use self::small_files::read_snapshot;
 pub use self::sync::{SyncJob, Synced};
 pub use self::transactions::ActiveProducer;

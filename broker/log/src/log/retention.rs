@@ -6,22 +6,12 @@ use std::path::PathBuf;
 
 use host::WallMs;
 
+use super::expiry::{Retention, RetentionRule, deletable};
 use super::{Log, Names};
 use crate::errors::{LogFault, ReadError};
 use crate::files::{DELETED, file_name, with_ending};
 use crate::segment::Segment;
 use crate::types::Offset;
-
-/// Why a segment may go.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RetentionRule {
-    /// All its records are below the log start.
-    LogStart,
-    /// The log is larger than `retention.bytes` without it.
-    Size,
-    /// Its newest record is older than `retention.ms`.
-    Age,
-}
 
 /// A segment that was deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +37,14 @@ impl Log {
             return Ok(Vec::new());
         }
         self.settle_renames()?;
-        let mut rules = self.deletable(now)?;
+        let limits = match self.config.cleanup.deletes() {
+            true => Retention {
+                bytes: self.config.retention_bytes,
+                ms: self.config.retention_ms,
+            },
+            false => Retention::default(),
+        };
+        let mut rules = deletable(&self.segments, self.bounds, limits, now)?;
         if rules.len() == self.segments.len() {
             match self.leave_segment(now) {
                 // On a full disk the others go all the same: that makes room for it.
@@ -101,59 +98,5 @@ impl Log {
             }
         }
         Ok(renamed)
-    }
-
-    /// The rules by which the oldest segments go, one per segment (L-31): all by log start, then by size, then by age.
-    fn deletable(&self, now: WallMs) -> Result<Vec<RetentionRule>, LogFault> {
-        let mut rules = Vec::new();
-        for place in 0..self.segments.len() {
-            // The one that is written, too, once everything in it is deleted: it may be what fills the disk.
-            if self.bounds.log_start < self.end_of(place) || !self.may_go(place) {
-                break;
-            }
-            rules.push(RetentionRule::LogStart);
-        }
-        if !self.config.cleanup.deletes() {
-            return Ok(rules);
-        }
-        if let Some(limit) = self.config.retention_bytes {
-            let left: u64 = self.segments[rules.len()..]
-                .iter()
-                .map(|s| u64::from(s.size()))
-                .sum();
-            let mut surplus = i128::from(left) - i128::from(limit);
-            while let Some(segment) = self.segments.get(rules.len())
-                && self.may_go(rules.len())
-                && 0 <= surplus - i128::from(segment.size())
-            {
-                surplus -= i128::from(segment.size());
-                rules.push(RetentionRule::Size);
-            }
-        }
-        if let Some(limit_ms) = self.config.retention_ms {
-            while rules.len() < self.segments.len()
-                && self.may_go(rules.len())
-                && self.is_older_than(rules.len(), limit_ms, now)?
-            {
-                rules.push(RetentionRule::Age);
-            }
-        }
-        Ok(rules)
-    }
-
-    /// L-30: everything in it is committed, and it is not the empty last one.
-    fn may_go(&self, place: usize) -> bool {
-        let empty_last = place + 1 == self.segments.len() && self.segments[place].size() == 0;
-        self.end_of(place) <= self.bounds.high_watermark && !empty_last
-    }
-
-    fn end_of(&self, place: usize) -> Offset {
-        let next = self.segments.get(place + 1);
-        next.map_or(self.bounds.log_end, |next| next.base)
-    }
-
-    fn is_older_than(&self, place: usize, limit_ms: u64, now: WallMs) -> Result<bool, LogFault> {
-        let newest = self.segments[place].last_time()?;
-        Ok(i64::try_from(limit_ms).unwrap_or(i64::MAX) < now.0.saturating_sub(newest))
     }
 }

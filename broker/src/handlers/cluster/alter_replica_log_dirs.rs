@@ -41,6 +41,9 @@ fn accept(node: &Node, image: &Image, topic: &str, partition: i32, path: &Path) 
     if node.dirs.has_failed(to) {
         return Err(ErrorCode::KAFKA_STORAGE_ERROR);
     }
+    if node.cordoned(image).contains(&to) {
+        return Err(ErrorCode::INVALID_REPLICA_ASSIGNMENT);
+    }
     let index = PartitionIndex(partition);
     let id = image.topic_named(topic).map(|topic| PartitionId {
         topic: topic.id,

@@ -3,9 +3,9 @@
 //! Must not: ask the disk on a network worker.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use metadata::access::Operation;
+use partition_log::Retention;
 use wire::ErrorCode;
 use wire::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
@@ -27,12 +27,13 @@ pub async fn answer(call: Call, request: DescribeLogDirsRequest) -> DescribeLogD
     if !call.may_on_cluster(Operation::Describe) {
         return refused(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let dirs = Arc::clone(&call.node.dirs);
-    let standings = tokio::task::spawn_blocking(move || dirs.standings()).await;
-    let Ok(standings) = standings else {
-        return refused(errors::CRASHED);
-    };
-    let asked = asked(&request);
+    let answering = tokio::task::spawn_blocking(move || describe(&call, &request)).await;
+    answering.unwrap_or_else(|_| refused(errors::CRASHED))
+}
+
+fn describe(call: &Call, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {
+    let (standings, cordoned) = (call.node.dirs.standings(), call.node.cordoned(&call.image));
+    let (asked, tried, now) = (asked(request), tried(request), call.node.clock.wall());
     let mut by_dir: BTreeMap<DirIndex, BTreeMap<String, Vec<DescribeLogDirsPartition>>> = BTreeMap::new();
     let moves = call.node.moves.all();
     for hosted in call.node.partitions.all() {
@@ -45,7 +46,10 @@ pub async fn answer(call: Call, request: DescribeLogDirsRequest) -> DescribeLogD
         if asked.as_ref().is_none_or(is_asked) {
             let dir = hosted.dir();
             let wish = moves.get(&hosted.id).filter(|wish| wish.to != dir);
-            let logs = [(dir, described(&hosted, &call.node.uncleanable))].into_iter();
+            let mut log = described(&hosted, &call.node.uncleanable);
+            let expiring = tried.and_then(|limits| hosted.log.expiring_bytes(limits, now).ok());
+            log.expiring_bytes = expiring.and_then(|bytes| bytes.try_into().ok()).unwrap_or(-1);
+            let logs = [(dir, log)].into_iter();
             for (dir, log) in logs.chain(wish.map(|wish| (wish.to, future(&hosted, wish)))) {
                 by_dir
                     .entry(dir)
@@ -59,7 +63,7 @@ pub async fn answer(call: Call, request: DescribeLogDirsRequest) -> DescribeLogD
     let results = standings
         .into_iter()
         .map(|(dir, standing)| DescribeLogDirsResult {
-            is_cordoned: call.image.is_cordoned(call.node.id),
+            is_cordoned: cordoned.contains(&dir),
             ..result(standing, by_dir.remove(&dir).unwrap_or_default())
         });
     DescribeLogDirsResponse {
@@ -80,6 +84,13 @@ fn asked(request: &DescribeLogDirsRequest) -> Asked {
     Some(asked)
 }
 
+fn tried(request: &DescribeLogDirsRequest) -> Option<Retention> {
+    (-1 <= request.retention_ms.max(request.retention_bytes)).then(|| Retention {
+        bytes: request.retention_bytes.try_into().ok(),
+        ms: request.retention_ms.try_into().ok(),
+    })
+}
+
 fn described(hosted: &Hosted, uncleanable: &Uncleanables) -> DescribeLogDirsPartition {
     let bounds = hosted.log.bounds();
     DescribeLogDirsPartition {
@@ -88,6 +99,7 @@ fn described(hosted: &Hosted, uncleanable: &Uncleanables) -> DescribeLogDirsPart
         offset_lag: (bounds.high_watermark.0 - bounds.log_end.0).max(0),
         is_future_key: false,
         uncleanable: uncleanable.lock().get(&hosted.id).map(|log| log.why.to_string()),
+        ..Default::default()
     }
 }
 
@@ -97,7 +109,7 @@ fn future(hosted: &Hosted, wish: &Move) -> DescribeLogDirsPartition {
         partition_size: i64::try_from(wish.progress.size_bytes).unwrap_or(i64::MAX),
         offset_lag: (hosted.log.bounds().log_end.0 - wish.progress.upto.0).max(0),
         is_future_key: true,
-        uncleanable: None,
+        ..Default::default()
     }
 }
 

@@ -6,4 +6,5 @@ pub mod describe_cluster;
 pub mod describe_log_dirs;
 pub mod describe_quorum;
 pub mod unregister_broker;
+pub mod update_features;
 pub mod voters;

@@ -1,4 +1,4 @@
-//! DescribeConfigs: topics, this broker, and the default of all brokers, from the one catalogue (D-8, R4.20 to R4.23).
+//! DescribeConfigs: topics, this broker, the default of all brokers, groups and subscriptions, from the one catalogue (D-8, R4.20 to R4.23).
 //!
 //! Must not: know a key.
 
@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::access::Operation;
 use metadata::config::{
-    Effective, Layer, Layers, Source, ValueType, describe_broker, describe_cluster_default, describe_topic,
+    Effective, Layer, Layers, Source, ValueType, describe_broker, describe_cluster_default, describe_group,
+    describe_subscription, describe_topic,
 };
 use metadata::ids::BrokerId;
 use metadata::record::ConfigResource;
@@ -16,7 +17,7 @@ use wire::messages::describe_configs::{
     DescribeConfigsResult, DescribeConfigsSynonym,
 };
 
-use super::resources::{self, BROKER, KNOWN, LOGGER, Refused, TOPIC};
+use super::resources::{self, BROKER, GROUP, KNOWN, LOGGER, Refused, TOPIC};
 use crate::handlers::call::{Call, Refusable};
 use crate::handlers::topic_names;
 use crate::{errors, log_level};
@@ -128,9 +129,14 @@ fn described(call: &Call, resource: &DescribeConfigsResource) -> Result<Vec<Effe
             "this is broker {}; a broker's loggers are asked of itself",
             call.node.id
         ))),
-        other => Err(Refused::invalid(format!(
-            "resources of type {other} are not served yet"
-        ))),
+        _ if name.is_empty() => Err(Refused::invalid("the resource needs a name")),
+        GROUP => Ok(describe_group(
+            &overrides(&ConfigResource::Group(name.to_owned())),
+            &call.node.config,
+        )),
+        _ => Ok(describe_subscription(&overrides(&ConfigResource::ClientMetrics(
+            name.to_owned(),
+        )))),
     }
 }
 

@@ -1,16 +1,19 @@
 //! Configurable resources as requests name them, and the way of an alteration to the controller (R4.1, R4.2).
 //!
-//! Must not: judge a key or a value; the controller does, by the one catalogue.
+//! Must not: judge a key or a value that the controller can, by the one catalogue.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::access::{self, CLUSTER_NAME, ResourceType};
+use metadata::config::{cordoned_among, match_patterns};
 use metadata::ids::BrokerId;
+use metadata::moves::CORDONED;
 use metadata::record::ConfigResource;
 use millrace_proto::v1;
 use millrace_proto::v1::config_alteration::Wish;
 use wire::ErrorCode;
 
+use super::threads;
 use crate::errors;
 use crate::handlers::call::Call;
 use crate::handlers::topic_names;
@@ -31,6 +34,9 @@ pub const KNOWN: [i8; 5] = [TOPIC, BROKER, LOGGER, CLIENT_METRICS, GROUP];
 
 /// How long the answer waits for this broker's own image, where the request names no time.
 const VISIBLE_WITHIN_MS: i32 = 10_000;
+
+/// Only the syntax of a pattern is of interest.
+const PATTERN_BYTES_MAX: usize = 1024;
 
 /// Why something about a resource is refused.
 #[derive(Clone, Debug)]
@@ -125,6 +131,21 @@ pub enum Change {
     Adjust(Vec<(String, Operation)>),
 }
 
+impl Change {
+    /// Keys with what they become, or what is added to them.
+    fn given(&self) -> Box<dyn Iterator<Item = (&String, &String)> + Send + '_> {
+        match self {
+            Self::Replace(pairs) => Box::new(pairs.iter().map(|(key, value)| (key, value))),
+            Self::Adjust(operations) => {
+                Box::new(operations.iter().filter_map(|(key, operation)| match operation {
+                    Operation::Set(value) | Operation::Append(value) => Some((key, value)),
+                    Operation::Delete | Operation::Subtract(_) => None,
+                }))
+            }
+        }
+    }
+}
+
 /// What happens to the value of one key.
 pub enum Operation {
     /// It becomes this.
@@ -177,7 +198,7 @@ fn sort(
     wanted: Wanted<'_>,
     validate_only: bool,
 ) -> Result<Option<v1::ConfigAlteration>, Refused> {
-    if [BROKER, LOGGER].contains(&wanted.kind) {
+    if [BROKER, LOGGER, CLIENT_METRICS].contains(&wanted.kind) {
         // Of other resources the controller knows who may alter them; these are judged here first.
         expect(call, access::Operation::AlterConfigs, wanted.kind, wanted.name)?;
     }
@@ -201,10 +222,39 @@ fn sort(
         GROUP => ConfigResource::Group(wanted.name.to_owned()),
         odd => return Err(Refused::invalid(format!("there is no resource type {odd}"))),
     };
+    let change = wanted.change?;
+    for (key, value) in change.given() {
+        fits_here(call, &resource, key, value)?;
+    }
     Ok(Some(v1::ConfigAlteration {
         resource: Some((&resource).into()),
-        wish: Some(wish(wanted.change?)),
+        wish: Some(wish(change)),
     }))
+}
+
+/// What the controller cannot judge: names of directories, numbers of threads, and regular expressions.
+fn fits_here(call: &Call, resource: &ConfigResource, key: &str, value: &str) -> Result<(), Refused> {
+    match resource {
+        ConfigResource::Broker(_) if key == CORDONED => {
+            let places = cordoned_among(value, &call.node.settings.log_dirs);
+            places.map(drop).map_err(|why| Refused::invalid(why.to_string()))
+        }
+        ConfigResource::Broker(_) | ConfigResource::ClusterDefault => {
+            threads::step_is_small(call, resource, key, value).map_err(Refused::invalid)
+        }
+        ConfigResource::ClientMetrics(_) => match_patterns(key, value).try_for_each(|pattern| {
+            let built = regex::RegexBuilder::new(pattern)
+                .size_limit(PATTERN_BYTES_MAX)
+                .build();
+            let why = || format!("match: {pattern:?} is no regular expression");
+            match built {
+                // It is sound, and nothing runs it.
+                Ok(_) | Err(regex::Error::CompiledTooBig(_)) => Ok(()),
+                Err(_) => Err(Refused::because(ErrorCode::INVALID_CONFIG, why())),
+            }
+        }),
+        _ => Ok(()),
+    }
 }
 
 /// A broker is asked of itself: its own values are checked where they will hold.

@@ -139,6 +139,9 @@ fn described(call: &Call, index: i32, partition: &Partition) -> DescribeTopicPar
         Leadership::Nobody => ErrorCode::NONE,
         other => partitions::leadership_code(other, KnowsListenerErrors::Yes),
     };
+    // Kafka keeps them as a set, which its tools print by number.
+    let mut eligible = partitions::ids(&partition.eligible);
+    eligible.sort_unstable();
     DescribeTopicPartitionsResponsePartition {
         error_code,
         partition_index: index,
@@ -149,7 +152,7 @@ fn described(call: &Call, index: i32, partition: &Partition) -> DescribeTopicPar
         leader_epoch: partition.leader_epoch.0,
         replica_nodes: partitions::ids(&partition.replicas),
         isr_nodes: partitions::ids(&partition.in_sync),
-        eligible_leader_replicas: Some(partitions::ids(&partition.eligible)),
+        eligible_leader_replicas: Some(eligible),
         last_known_elr: Some(
             partition
                 .last_known_leader

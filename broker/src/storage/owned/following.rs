@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use broker_core::fetch::Wake;
 use broker_core::fetcher::Outcome;
-use broker_core::offsets::{HighWatermark, LogEnd};
+use broker_core::offsets::{HighWatermark, LogEnd, Offset};
 use bytes::Bytes;
 use metadata::ids::LeaderEpoch;
 use partition_log::{AppendError, FollowerAppended, LogFault, SyncNeed};
@@ -85,20 +85,7 @@ impl Owned {
                 let effects = self.replica.leader_said(watermark, log_start);
                 self.carry_out(shared, waits, effects);
             }
-            Work::Truncate(end) => {
-                self.note_cut(shared, seam::to_log(end))?;
-                let cut = self.log.truncate_to(seam::to_log(end));
-                // However far that came, the replica knows where the log ends.
-                let held = seam::to_core(self.log.log_end());
-                self.replica.truncated(LogEnd(held));
-                let sync = cut?;
-                // Whole batches go.
-                self.note_cut(shared, seam::to_log(held))?;
-                self.sync_as_needed(sync, shared)?;
-                info!(partition = %self.hosted.name, log_end = held.0, "truncated to the leader's history");
-                self.publish_watermark(self.watermark());
-                self.hosted.waits.wake(Wake::RoleChanged);
-            }
+            Work::Truncate(end) => self.truncate(shared, end)?,
             Work::Restart(start) => {
                 self.note_cut(shared, seam::to_log(start.0))?;
                 let cut = self.log.restart_at(seam::to_log(start.0));
@@ -110,6 +97,27 @@ impl Owned {
             }
         }
         Ok(Outcome::Done(self.local_log()))
+    }
+
+    fn truncate(&mut self, shared: &Shared, end: Offset) -> Result<(), LogFault> {
+        self.note_cut(shared, seam::to_log(end))?;
+        let committed = self.log.bounds().high_watermark.0;
+        let cut = self.log.truncate_to(seam::to_log(end));
+        // However far that came, the replica knows where the log ends.
+        let held = seam::to_core(self.log.log_end());
+        self.replica.truncated(LogEnd(held));
+        if let Ok(records @ 1..) = u64::try_from(committed - held.0) {
+            shared.metrics.committed_cut.inc_by(records);
+            warn!(partition = %self.hosted.name, records, from = held.0, "committed records are cut off: an unclean election has given them up");
+        }
+        let sync = cut?;
+        // Whole batches go.
+        self.note_cut(shared, seam::to_log(held))?;
+        self.sync_as_needed(sync, shared)?;
+        info!(partition = %self.hosted.name, log_end = held.0, "truncated to the leader's history");
+        self.publish_watermark(self.watermark());
+        self.hosted.waits.wake(Wake::RoleChanged);
+        Ok(())
     }
 
     fn append_fetched(

@@ -1,19 +1,17 @@
 //! New rules (R4.51).
 
 use metadata::access::{Acl, CLUSTER_NAME, HostKind, Operation, PatternType, Permission, ResourceType};
-use metadata::feature::METADATA_VERSION;
+use metadata::feature::Need;
 use metadata::record::Record;
 
 use super::expect_rules_may_change;
 use crate::command::{CreateAcls, GivenAcl, Reply};
 use crate::decision::{Decision, View};
+use crate::features::gate;
 use crate::refusal::Refusal;
 
 /// Kafka's numbers for "any", and for a name that rules are to hold for: words of filters.
 const WORDS_OF_FILTERS: [i8; 2] = [1, 2];
-/// 4.4-IV1: nodes before it do not know ranges of addresses.
-const WITH_RANGES: i16 = 32;
-
 /// Adds rules. One that is there already is not added again, and that is no mistake.
 ///
 /// # Errors
@@ -86,18 +84,12 @@ fn read(view: &View<'_>, given: &GivenAcl) -> Result<Acl, Refusal> {
     if !acl.principal.contains(':') {
         return invalid(format!("{:?} is no principal as User:alice is", acl.principal));
     }
-    let level = view.image.feature_level(METADATA_VERSION);
     match HostKind::of(&acl.host) {
         HostKind::Malformed => invalid(format!(
             "{:?} is no host: give *, an address, or a range as 10.0.0.0/8",
             acl.host
         )),
-        HostKind::Range if level < WITH_RANGES => Err(Refusal::LevelTooLow {
-            what: "a range of addresses",
-            feature: METADATA_VERSION,
-            needed: WITH_RANGES,
-            level,
-        }),
-        HostKind::Range | HostKind::Plain => Ok(acl),
+        HostKind::Range => gate::expect(view.image, Need::OF_RANGES).map(|()| acl),
+        HostKind::Plain => Ok(acl),
     }
 }

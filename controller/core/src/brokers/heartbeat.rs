@@ -5,6 +5,7 @@
 use metadata::image::{Broker, Image};
 use metadata::record::Record;
 
+use super::cordon;
 use crate::command::{Heartbeat, HeartbeatReply, Reply};
 use crate::decision::{Decision, View, registered};
 use crate::leaders::{departure, room};
@@ -24,6 +25,17 @@ pub enum Standing {
     ShutdownNow,
 }
 
+impl Standing {
+    /// Why a broker comes to it.
+    fn reason(self) -> &'static str {
+        match self {
+            Self::Fenced => "asked to be fenced",
+            Self::Unfenced => "ready to serve",
+            Self::ControlledShutdown | Self::ShutdownNow => "stopped in order",
+        }
+    }
+}
+
 /// Decides about a heartbeat.
 ///
 /// # Errors
@@ -33,11 +45,23 @@ pub fn heartbeat(view: &View<'_>, liveness: &Liveness, command: &Heartbeat) -> R
     let is_caught_up = command.applied_end.is_some_and(|end| end > broker.registered_at);
     let current = standing(liveness, command, broker);
     let next = next(view, liveness, command, current, is_caught_up);
-    let mut records = transition(view, command, broker, current, next);
-    records.extend(offline_directories(view, command, &records));
+    let (mut records, mut reasons) = (Vec::new(), Vec::new());
+    let mut add = |records: &mut Vec<Record>, more: Vec<Record>, reason: &'static str| {
+        reasons.extend((!more.is_empty()).then_some(reason));
+        records.extend(more);
+    };
+    add(
+        &mut records,
+        transition(view, command, broker, current, next),
+        next.reason(),
+    );
+    let offline = offline_directories(view, command, &records);
+    add(&mut records, offline, "a log directory failed");
     if next == Standing::Unfenced {
-        records.extend(full_directories(view, liveness, command, &records));
+        let full = full_directories(view, liveness, command, &records);
+        add(&mut records, full, "a disk is full");
     }
+    records.extend(cordon::change(view.image, broker, command));
     let reply = HeartbeatReply {
         is_caught_up,
         is_fenced: matches!(next, Standing::Fenced | Standing::ShutdownNow),
@@ -45,7 +69,9 @@ pub fn heartbeat(view: &View<'_>, liveness: &Liveness, command: &Heartbeat) -> R
     };
     let decision = Decision {
         records,
-        ..Decision::of(Reply::Heartbeat(reply)).splittable()
+        ..Decision::of(Reply::Heartbeat(reply))
+            .splittable()
+            .because(reasons.join(", "))
     };
     Ok(match next {
         Standing::ControlledShutdown => decision.shutting_down(command.broker, command.epoch),

@@ -3,6 +3,7 @@
 //! What its coming and going does to partitions is decided in [`crate::leaders`].
 
 pub mod assignment;
+mod cordon;
 pub mod fencing;
 pub mod heartbeat;
 pub mod producer_ids;

@@ -157,9 +157,19 @@ fn succeed(view: &View<'_>, command: &RegisterBroker, held: Option<&Broker>) -> 
     let epoch = BrokerEpoch(view.image.next_offset.0);
     let mut records = left_behind(view, command, held);
     records.push(Record::BrokerRegistered(registered(command, epoch)));
+    let reason = match held {
+        None => "started",
+        Some(held) if !held.directories.iter().all(|id| command.directories.contains(id)) => {
+            "started with another disk"
+        }
+        Some(held) if stopped_cleanly(command, held) => "started again",
+        Some(_) => "started again after an unclean stop",
+    };
     Decision {
         records,
-        ..Decision::of(Reply::Registered { epoch }).splittable()
+        ..Decision::of(Reply::Registered { epoch })
+            .splittable()
+            .because(reason)
     }
 }
 

@@ -20,7 +20,7 @@ pub fn unregister(view: &View<'_>, broker: BrokerId) -> Result<Decision, Refusal
     let epoch = held.ok_or(Refusal::BrokerNotRegistered(broker))?.epoch;
     let mut records = departure::leave(view.image, view.settings, broker);
     // Whoever gets the id next is there to take replicas.
-    if view.image.is_cordoned(broker) {
+    if view.image.is_cordoned_at_run_time(broker) {
         records.push(Record::ConfigChanged {
             resource: ConfigResource::Broker(broker),
             key: CORDONED.to_owned(),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId};
+use metadata::image::LogReport;
 use metadata::record::{Endpoint, LevelRange};
 
 /// A broker process that wants to take part.
@@ -45,6 +46,10 @@ pub struct Heartbeat {
     pub offline_directories: Vec<DirectoryId>,
     /// Directories whose disks have no room at present.
     pub full_directories: Vec<DirectoryId>,
+    /// Directories that are to get no new replicas; `None` while it does not know its configuration (R1.14).
+    pub cordoned_directories: Option<Vec<DirectoryId>>,
+    /// Its logs that an unclean election may come to weigh.
+    pub logs: Vec<(PartitionId, LogReport)>,
 }
 
 /// A broker's standing after a heartbeat (R1.23).

@@ -1,9 +1,10 @@
 //! What can be asked about leaders and in-sync sets, and what became of it.
 
 use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
+use metadata::image::LogReach;
 use metadata::record::LeaderRecovery;
 
-use crate::refusal::Refusal;
+use crate::refusal::{PartitionName, Refusal};
 
 /// Wishes of one leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,4 +94,71 @@ pub struct ElectionOutcome {
     pub partition: i32,
     /// Why there is no other leader.
     pub refused: Option<Refusal>,
+}
+
+/// What is known of the logs of a partition at an unclean election.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Survey {
+    /// Which.
+    pub id: PartitionId,
+    /// Its name.
+    pub name: PartitionName,
+    /// In their order.
+    pub replicas: Vec<Candidate>,
+    /// Who leads, or would; `None` where nobody can.
+    pub chosen: Option<BrokerId>,
+}
+
+/// One replica at an unclean election.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Candidate {
+    /// Where.
+    pub broker: BrokerId,
+    /// Its broker is active, and its directory works.
+    pub can_lead: bool,
+    /// It is in sync or eligible.
+    pub has_everything: bool,
+    /// Where its log ends; `None` where it has not said it.
+    pub reach: Option<LogReach>,
+    /// What it knew to be committed.
+    pub committed_end: Option<i64>,
+}
+
+impl Survey {
+    /// How many records are known to be committed beyond the chosen log; there may be more. `None` where that has not said its end.
+    #[must_use]
+    pub fn given_up(&self) -> Option<i64> {
+        let committed = self.replicas.iter().filter_map(|it| it.committed_end).max()?;
+        Some((committed - self.chosen_reach()?.end).max(0))
+    }
+
+    fn chosen_reach(&self) -> Option<LogReach> {
+        self.replicas
+            .iter()
+            .find(|it| Some(it.broker) == self.chosen)?
+            .reach
+    }
+}
+
+impl std::fmt::Display for Survey {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (name, Some(chosen)) = (&self.name, self.chosen) else {
+            return write!(f, "no replica of {} can lead", self.name);
+        };
+        match self.chosen_reach() {
+            Some(reach) => write!(
+                f,
+                "{name} goes on with the log of broker {chosen}, which ends at {}",
+                reach.end
+            )?,
+            None => write!(
+                f,
+                "{name} goes on with the log of broker {chosen}, which has not said where it ends"
+            )?,
+        }
+        match self.given_up() {
+            Some(count @ 1..) => write!(f, ": at least {count} committed records are given up"),
+            _ => f.write_str(": whether committed records are given up is not known"),
+        }
+    }
 }

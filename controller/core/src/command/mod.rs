@@ -6,13 +6,14 @@
 mod access;
 mod brokers;
 mod configs;
+mod features;
 mod leaders;
 mod reassignment;
 mod topics;
 
-use metadata::ids::{BrokerEpoch, BrokerId, ProducerId};
+use metadata::ids::{BrokerEpoch, BrokerId, PartitionId, ProducerId};
 
-use crate::refusal::Refusal;
+use crate::refusal::{PartitionName, Refusal};
 
 pub use access::{
     AclDeletion, AlterClientQuotas, AlterUserScramCredentials, CreateAcls, DeleteAcls, GivenAcl, GivenEntity,
@@ -20,9 +21,10 @@ pub use access::{
 };
 pub use brokers::{AssignDirectories, Heartbeat, HeartbeatReply, RegisterBroker};
 pub use configs::{AlterConfigs, ConfigAlteration, ConfigOperation, ConfigWish};
+pub use features::{FeatureUpdate, UpdateFeatures, UpgradeType};
 pub use leaders::{
-    AlterPartition, ElectLeaders, ElectionKind, ElectionOutcome, InSyncMember, InSyncProposal,
-    PartitionOutcome, PartitionStanding,
+    AlterPartition, Candidate, ElectLeaders, ElectionKind, ElectionOutcome, InSyncMember, InSyncProposal,
+    PartitionOutcome, PartitionStanding, Survey,
 };
 pub use reassignment::{Reassign, Reassignment};
 pub use topics::{
@@ -93,6 +95,12 @@ pub enum Command {
     Reassign(Reassign),
     /// Forget a broker (R1.40).
     UnregisterBroker(BrokerId),
+    /// Finalise feature levels (R4.80).
+    UpdateFeatures(UpdateFeatures),
+    /// Give partitions the leader with the best log, where an unclean election is allowed.
+    ElectBestLogs(Vec<PartitionId>),
+    /// Say whom an unclean election would choose, and at which price.
+    PreviewElection(PartitionName),
 }
 
 /// What was decided, for whoever asked.
@@ -142,6 +150,8 @@ pub enum Reply {
     ScramCredentialsAltered(Vec<ScramOutcome>),
     /// Why not, per partition, in the order of the request.
     Reassigned(Vec<Option<Refusal>>),
+    /// What an unclean election would do.
+    Surveyed(Survey),
     /// Nothing to say.
     Done,
 }

@@ -5,13 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::access::{Operation, ResourceType};
-use metadata::config::{Scope, ValueType, catalogue, validate_override, validate_topic};
-use metadata::feature::MIN_IN_SYNC_REPLICAS;
+use metadata::config::{
+    Scope, SubscriptionRefusal, ValueType, catalogue, validate_group, validate_override,
+    validate_subscription, validate_topic,
+};
+use metadata::feature::{MIN_IN_SYNC_REPLICAS, Need};
 use metadata::image::Image;
+use metadata::moves::{ALL, CORDONED};
 use metadata::record::{ConfigResource, Record};
 
 use crate::command::{AlterConfigs, ConfigAlteration, ConfigOperation, ConfigWish, Reply};
 use crate::decision::{Decision, View};
+use crate::features::gate;
 use crate::leaders::departure;
 use crate::refusal::Refusal;
 use crate::rules::{UNCLEAN_KEY, eligible_replicas_served};
@@ -72,6 +77,7 @@ fn alter_one(view: &View<'_>, alteration: &ConfigAlteration) -> Result<Vec<Recor
         .map(|key| (key, after.get(key)))
         .collect();
     minimum_may_change(view.image, resource, &alteration.wish, &changed)?;
+    cordon_may_change(view.image, resource, before, &after)?;
     if let Some((key, _)) = after.iter().find(|(_, value)| value.len() > VALUE_BYTES_MAX) {
         let reason = format!("{key}: a value is at most {VALUE_BYTES_MAX} bytes long");
         return Err(Refusal::InvalidConfig(reason));
@@ -196,6 +202,22 @@ fn minimum_may_change(
     )))
 }
 
+/// R4.16.
+fn cordon_may_change(
+    image: &Image,
+    resource: &ConfigResource,
+    before: &Overrides,
+    after: &Overrides,
+) -> Result<(), Refusal> {
+    let is_new = matches!(resource, ConfigResource::Broker(_)) && before.get(CORDONED) != after.get(CORDONED);
+    let needs = match after.get(CORDONED).filter(|_| is_new).map(|given| given.trim()) {
+        None | Some("") => return Ok(()),
+        Some(ALL) => Need::OF_CORDONS,
+        Some(_) => Need::OF_SINGLE_CORDONS,
+    };
+    gate::expect(image, needs).map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))
+}
+
 fn valid(
     view: &View<'_>,
     resource: &ConfigResource,
@@ -224,9 +246,13 @@ fn valid(
                 .try_for_each(|(key, value)| validate_override(resource, key, value))
                 .map_err(|refusal| Refusal::InvalidRequest(refusal.to_string()))
         }
-        ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => Err(Refusal::InvalidRequest(
-            "configurations of groups and of client metrics are not served yet".to_owned(),
-        )),
+        ConfigResource::Group(_) => {
+            validate_group(after, &view.settings.node).map_err(|why| Refusal::InvalidConfig(why.to_string()))
+        }
+        ConfigResource::ClientMetrics(_) => validate_subscription(after).map_err(|refusal| match refusal {
+            SubscriptionRefusal::Request(why) => Refusal::InvalidRequest(why.to_string()),
+            SubscriptionRefusal::Config(why) => Refusal::InvalidConfig(why.to_string()),
+        }),
     }
 }
 

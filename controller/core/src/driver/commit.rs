@@ -102,6 +102,9 @@ impl Driver {
             return;
         };
         self.share_structure();
+        if application == Application::Applied {
+            effects.extend(proposal.unclean.into_iter().map(Effect::ElectedUncleanly));
+        }
         if let Some((id, reply)) = proposal.answer {
             let result = match application {
                 Application::Applied => Ok(reply),

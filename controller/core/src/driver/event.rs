@@ -10,7 +10,7 @@ use metadata::ids::{BrokerEpoch, BrokerId, MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::replay::{Application, ReplayError};
 
-use crate::command::{Command, Reply};
+use crate::command::{Command, Reply, Survey};
 use crate::liveness::{FenceCause, StreamEnd, StreamId};
 use crate::refusal::Refusal;
 use crate::requester::Requester;
@@ -26,6 +26,10 @@ pub struct LogPosition(pub u64);
 
 /// Something that happened.
 #[derive(Clone, Debug)]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "the large one is the most frequent, and none is kept"
+)]
 pub enum Event {
     /// This node leads `term`. Its log reached up to `log_end` when it took the leadership, the blank entry of the
     /// term included if it was there already.
@@ -150,6 +154,8 @@ pub enum Effect {
         /// Why it was given up.
         cause: FenceCause,
     },
+    /// An unclean election was committed: count and log what it gave up.
+    ElectedUncleanly(Survey),
     /// A decision failed and its command was refused: count it and log it, it is a defect.
     DecisionFailed {
         /// What was asked.

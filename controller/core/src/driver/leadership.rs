@@ -37,6 +37,8 @@ impl Driver {
         let mut unanswered: Vec<_> = answers.map(|(id, _)| id).collect();
         unanswered.extend(self.waiting.drain(..).map(|waiting| waiting.id));
         unanswered.extend(self.held.drain(..).map(|asked| asked.id));
+        unanswered.extend(self.awaiting_logs.drain(..).map(|asked| asked.id));
+        self.inquiries = Default::default();
         for id in unanswered {
             effects.push(self.reply(id, Err(Refusal::NotActive)));
         }
@@ -67,6 +69,7 @@ impl Driver {
         self.decided = self.committed.as_ref().clone();
         self.liveness = Liveness::fresh(&self.committed, now.at);
         self.debts = Debts::default();
+        self.inquiries.is_stale = true;
         self.last_proposal = now.at;
         self.last_rebalance = now.at;
         effects.push(Effect::Activated { term });
@@ -78,6 +81,7 @@ impl Driver {
             return;
         }
         self.role.settled();
+        self.inquiries.is_stale = true;
         self.decided = self.committed.as_ref().clone();
         self.liveness.forget_shutdowns_past(self.committed.next_offset);
         self.liveness.ensure_sessions(&self.decided, now);

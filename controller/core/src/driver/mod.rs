@@ -13,7 +13,9 @@
 
 mod commit;
 pub mod event;
+mod inquiry;
 mod leadership;
+mod own;
 mod propose;
 mod retries;
 mod role;
@@ -29,7 +31,7 @@ use metadata::batch::Provenance;
 use metadata::ids::{MetadataOffset, Term};
 use metadata::image::Image;
 
-use crate::command::{Command, Reply};
+use crate::command::{Command, Reply, Survey};
 use crate::liveness::{Liveness, StreamId};
 use crate::mutations::Debts;
 use crate::refusal::Refusal;
@@ -37,6 +39,7 @@ use crate::requester::Requester;
 use crate::settings::Settings;
 use crate::time::{Moment, Now};
 use event::{CommandId, Effect, Event, LogPosition, TICK_INTERVAL_MS};
+use inquiry::Inquiries;
 use retries::Retries;
 use role::{Role, Stage};
 
@@ -73,6 +76,9 @@ pub struct Driver {
     held: VecDeque<Asked>,
     /// Requests that may come again.
     retries: Retries,
+    inquiries: Inquiries,
+    /// Commands that wait for an inquiry.
+    awaiting_logs: Vec<Asked>,
     last_proposal: Moment,
     /// When leadership went back to preferred replicas last, or the wait for that began.
     last_rebalance: Moment,
@@ -90,6 +96,8 @@ struct Proposal {
     answer: Option<(CommandId, Reply)>,
     /// The request that it carries out.
     request: Option<OnItsWay>,
+    /// Told when it is committed.
+    unclean: Vec<Survey>,
 }
 
 /// A request whose batch is on its way.
@@ -137,6 +145,8 @@ impl Driver {
             waiting: VecDeque::new(),
             held: VecDeque::new(),
             retries: Retries::default(),
+            inquiries: Inquiries::default(),
+            awaiting_logs: Vec::new(),
             last_proposal: Moment::default(),
             last_rebalance: Moment::default(),
             last_tick: None,
@@ -272,6 +282,7 @@ impl Driver {
             return;
         }
         self.fence_silent(now, effects);
+        self.elect_best_logs(now, effects);
         self.rebalance(now, effects);
         let is_idle = |interval| now.at.since(self.last_proposal) >= interval;
         if self.role.stage() == Some(Stage::Active) && self.settings.idle_interval.is_some_and(is_idle) {

@@ -5,25 +5,24 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use bytes::Bytes;
 use metadata::batch::{MetadataBatch, Provenance};
 use metadata::codec::{BATCH_BYTES_MAX, BATCH_RECORDS_MAX};
-use metadata::feature::{MIN_IN_SYNC_REPLICAS, bootstrap_records};
 use metadata::image::Image;
 use metadata::record::Record;
 
 use super::event::{CommandId, Effect};
+use super::inquiry::must_wait;
 use super::retries::stands_or_falls_together;
-use super::{Asked, Driver, OnItsWay, Proposal, Waiting};
-use crate::command::{Command, Reply};
+use super::{Asked, Driver, HELD_MAX, OnItsWay, Proposal, Waiting};
+use crate::command::{Command, Reply, Survey};
 use crate::decide::decide;
 use crate::decision::{Decision, Unity, View};
-use crate::leaders::preferred::ELECTIONS_MAX;
-use crate::liveness::FenceCause;
+use crate::leaders::best_log;
 use crate::mutations::Allowance;
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::time::Now;
 
-/// The actor of what the controller decides by itself.
-const CONTROLLER: &str = "controller";
+/// So many unclean elections are told beside a batch.
+const TOLD_MAX: usize = 3;
 
 impl Driver {
     /// Decides a command and proposes what comes of it.
@@ -31,6 +30,16 @@ impl Driver {
         self.observe(&asked);
         if self.answer_again(now, &asked, effects) {
             return;
+        }
+        if self.awaiting_logs.len() < HELD_MAX
+            && must_wait(
+                &asked.command,
+                now.at.since(asked.arrived),
+                &self.decided,
+                &self.liveness.logs,
+            )
+        {
+            return self.awaiting_logs.push(asked);
         }
         let provenance = Provenance {
             wall_time_ms: now.wall_time_ms,
@@ -110,6 +119,7 @@ impl Driver {
             .observe(broker, epoch, heartbeat.applied_end, asked.arrived);
         self.liveness
             .note_full(broker, epoch, &heartbeat.full_directories);
+        self.liveness.logs.note(broker, epoch, &heartbeat.logs);
         if let Some(stream) = asked.stream {
             self.liveness.heard_on(stream, broker, epoch, asked.arrived);
         }
@@ -143,7 +153,7 @@ impl Driver {
 
     /// A decision that panics has changed nothing, since deciding only reads: it is refused, and nothing else is
     /// harmed.
-    fn decide_safely(
+    pub(super) fn decide_safely(
         &self,
         image: &Image,
         now: Now,
@@ -161,7 +171,12 @@ impl Driver {
         caught(|| decide(&view, &self.liveness, command))
     }
 
-    fn decision_failed(&self, command: &Command, message: String, effects: &mut Vec<Effect>) -> Refusal {
+    pub(super) fn decision_failed(
+        &self,
+        command: &Command,
+        message: String,
+        effects: &mut Vec<Effect>,
+    ) -> Refusal {
         effects.push(Effect::DecisionFailed {
             command: Box::new(command.clone()),
             message: message.clone(),
@@ -185,7 +200,7 @@ impl Driver {
     }
 
     /// Proposes a decision: nothing is kept of it when it cannot be.
-    fn propose(
+    pub(super) fn propose(
         &mut self,
         now: Now,
         decision: &Decision,
@@ -196,10 +211,11 @@ impl Driver {
         let Some(term) = self.role.active_in() else {
             return Err(Refusal::NotActive);
         };
+        let mut unclean = best_log::unclean_among(&self.decided, &self.liveness.logs, &decision.records);
         let template = MetadataBatch {
             decided_in_term: term,
             base_offset: self.decided.next_offset,
-            provenance: provenance.clone(),
+            provenance: with_reasons(provenance, decision, &unclean),
             records: Vec::new(),
         };
         let mut after = self.decided.clone();
@@ -234,6 +250,11 @@ impl Driver {
                     .filter(|_| at == last)
                     .map(|id| (id, decision.reply.clone())),
                 request: request.clone(),
+                unclean: if at == last {
+                    std::mem::take(&mut unclean)
+                } else {
+                    Vec::new()
+                },
             });
         }
         self.last_proposal = now.at;
@@ -257,108 +278,22 @@ impl Driver {
                 _ => {}
             }
         }
+        self.inquiries.is_stale |= decision.records.iter().any(|record| *record != Record::NoOp);
         if !decision.records.is_empty() {
             self.liveness.ensure_sessions(&self.decided, now.at);
         }
     }
+}
 
-    fn provenance(now: Now) -> Provenance {
-        Provenance {
-            actor: CONTROLLER.to_owned(),
-            wall_time_ms: now.wall_time_ms,
-            ..Provenance::default()
-        }
-    }
-
-    /// Proposes what nobody asked for.
-    fn propose_own(&mut self, now: Now, records: Vec<Record>, effects: &mut Vec<Effect>) {
-        let decision = Decision {
-            records,
-            ..Decision::of(Reply::Done)
-        };
-        self.propose(now, &decision, &Self::provenance(now), None, effects)
-            .expect("a few records of our own that always replay fit into a batch");
-    }
-
-    pub(super) fn propose_idle(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        self.propose_own(now, vec![Record::NoOp], effects);
-    }
-
-    pub(super) fn propose_bootstrap(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let minimum = self.settings.node.integer(MIN_IN_SYNC_REPLICAS);
-        let minimum = u32::try_from(minimum).expect("the catalogue keeps it positive and small");
-        self.propose_own(now, bootstrap_records(minimum), effects);
-    }
-
-    /// Writes the credentials that the configuration begins a cluster with. It happens once: a user that was deleted since does
-    /// not come back, and one who has a credential by now keeps it.
-    pub(super) fn propose_initial_credentials(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let held = &self.decided.access.scram;
-        let wanted = self.settings.initial_credentials.iter();
-        let missing = wanted.filter(|(user, mechanism, _)| held.get(user, *mechanism).is_none());
-        let set = missing.map(|(user, mechanism, credential)| Record::ScramCredentialSet {
-            user: user.clone(),
-            mechanism: *mechanism,
-            credential: Some(credential.clone()),
-        });
-        let records = set.chain([Record::AccessBegun]).collect();
-        self.propose_own(now, records, effects);
-    }
-
-    /// Gives leadership back to preferred replicas when it is time for that, and goes on at the next tick when there was
-    /// more to do than one run may (R3.72).
-    pub(super) fn rebalance(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let is_due = |interval| now.at.since(self.last_rebalance) >= interval;
-        if !self.settings.rebalance_interval.is_some_and(is_due) {
-            return;
-        }
-        let command = Command::ElectPreferredLeaders;
-        let decided = self
-            .decide_safely(&self.decided, now, None, Allowance::default(), &command)
-            .and_then(|result| {
-                let decision = result.map_err(|refusal| refusal.to_string())?;
-                self.propose(now, &decision, &Self::provenance(now), None, effects)
-                    .map_err(|refusal| refusal.to_string())?;
-                Ok(decision.records.len())
-            });
-        match decided {
-            Ok(ELECTIONS_MAX) => {}
-            Ok(_) => self.last_rebalance = now.at,
-            Err(message) => {
-                self.last_rebalance = now.at;
-                self.decision_failed(&command, message, effects);
-            }
-        }
-    }
-
-    /// Fences every broker that is not heard any more, each on what fencing the ones before has left.
-    pub(super) fn fence_silent(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        for lapse in self.liveness.sweep(&self.decided, &self.settings, now.at) {
-            let (broker, epoch) = (lapse.broker, lapse.epoch);
-            let command = match lapse.cause {
-                FenceCause::SessionLapsed => Command::SessionLapsed { broker, epoch },
-                FenceCause::StreamBroken => Command::StreamBroken { broker, epoch },
-                FenceCause::TookLeave => Command::TookLeave { broker, epoch },
-            };
-            let decided = self
-                .decide_safely(&self.decided, now, None, Allowance::default(), &command)
-                .and_then(|result| {
-                    let decision = result.map_err(|refusal| refusal.to_string())?;
-                    self.propose(now, &decision, &Self::provenance(now), None, effects)
-                        .map_err(|refusal| refusal.to_string())
-                });
-            match decided {
-                Ok(()) => effects.push(Effect::Silent {
-                    broker,
-                    epoch,
-                    silent: lapse.silent,
-                    cause: lapse.cause,
-                }),
-                Err(message) => {
-                    self.decision_failed(&command, message, effects);
-                }
-            }
-        }
+/// Who asked, and all that is known of why.
+fn with_reasons(provenance: &Provenance, decision: &Decision, unclean: &[Survey]) -> Provenance {
+    let mut reasons = vec![provenance.reason.clone(), decision.reason.clone()];
+    reasons.extend(unclean.iter().take(TOLD_MAX).map(ToString::to_string));
+    reasons.extend((TOLD_MAX < unclean.len()).then(|| format!("and {} more", unclean.len() - TOLD_MAX)));
+    reasons.retain(|reason| !reason.is_empty());
+    Provenance {
+        reason: reasons.join("; "),
+        ..provenance.clone()
     }
 }
 

@@ -13,6 +13,7 @@ fn settings() -> Settings {
     Settings {
         authorizer: None,
         initial_credentials: Vec::new(),
+        initial_levels: Vec::new(),
         mutation_window: Duration::from_secs(11),
         cluster_id: "stories".to_owned(),
         session_timeout: Duration::from_secs(9),

@@ -11,6 +11,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use metadata::dump::DumpHeader;
+use metadata::finalising::is_lowered;
 use metadata::image::Image;
 
 /// How much a feed holds, and hands out.
@@ -73,13 +74,16 @@ impl<B: Clone> Feed<B> {
         &self.image
     }
 
-    /// A batch of this size was applied and led to `image`.
+    /// A batch of this size was applied and led to `image`. Nothing from before a downgrade is handed on.
     pub fn push(&mut self, batch: B, size_bytes: usize, image: Arc<Image>) {
         let end = image.dump_header();
         assert!(
             self.image.next_offset <= end.next_offset,
             "the committed state never goes back"
         );
+        if is_lowered(&self.image, &image) {
+            return self.replace(image);
+        }
         self.size_bytes += size_bytes;
         self.kept.push_back(Kept {
             end,

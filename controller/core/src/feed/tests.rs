@@ -85,6 +85,25 @@ fn a_follower_behind_what_is_held_is_given_the_image() {
 }
 
 #[test]
+fn what_was_written_before_a_downgrade_is_handed_to_nobody() {
+    let mut feed = feed();
+    for level in [1, 0] {
+        assert!(matches!(feed.after(at(4, 1)), Next::Batches(..)));
+        let mut image = Image::clone(feed.image());
+        let name = metadata::feature::MILLRACE_VERSION.to_owned();
+        let batch = MetadataBatch {
+            decided_in_term: Term(4),
+            base_offset: image.next_offset,
+            provenance: Default::default(),
+            records: vec![Record::FeatureLevelSet { name, level }],
+        };
+        image.apply(&batch, Term(4)).unwrap();
+        feed.push(image.next_offset.0, 10, Arc::new(image));
+    }
+    assert!(matches!(feed.after(at(4, 1)), Next::Snapshot(_)));
+}
+
+#[test]
 fn a_snapshot_begins_the_feed_anew() {
     let mut feed = feed();
     let image = Arc::clone(feed.image());

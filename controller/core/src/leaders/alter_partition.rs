@@ -63,10 +63,26 @@ pub fn alter(view: &View<'_>, liveness: &Liveness, command: &AlterPartition) -> 
             result,
         });
     }
-    Ok(Decision {
-        records,
-        ..Decision::of(Reply::PartitionsAltered(outcomes)).splittable()
-    })
+    let decision = Decision::of(Reply::PartitionsAltered(outcomes))
+        .splittable()
+        .because(reason(view.image, &records));
+    Ok(Decision { records, ..decision })
+}
+
+fn reason(image: &Image, records: &[Record]) -> &'static str {
+    let changes = records.iter().filter_map(|record| match record {
+        Record::PartitionChanged(it) => Some((&image.partition(it.partition)?.in_sync, it.in_sync.as_ref()?)),
+        _ => None,
+    });
+    let has_more = |one: &[BrokerId], other: &[BrokerId]| one.iter().any(|id| !other.contains(id));
+    match changes.fold((false, false), |(left, joined), (was, is)| {
+        (left || has_more(was, is), joined || has_more(is, was))
+    }) {
+        (true, true) => "followers fell behind, and others caught up",
+        (true, false) => "a follower fell behind its leader",
+        (false, true) => "a follower caught up",
+        (false, false) => "",
+    }
 }
 
 /// R3.53, and R3.54: when the change moved the leadership, its old holder must not go on.

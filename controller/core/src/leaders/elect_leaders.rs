@@ -1,13 +1,15 @@
 //! Elections that somebody asked for (R3.70, R3.71, R3.74).
 
 use metadata::access::Operation;
-use metadata::ids::{PartitionId, PartitionIndex};
-use metadata::image::{Image, Partition, Topic};
+use metadata::explain::{self, Trail};
+use metadata::image::Image;
 use metadata::record::{LeaderChange, PartitionChanged, Record};
 
+use super::best_log;
 use super::election::{Election, PartitionChange};
 use crate::command::{ElectLeaders, ElectionKind, ElectionOutcome, Reply};
 use crate::decision::{Decision, View};
+use crate::liveness::Logs;
 use crate::refusal::{PartitionName, Refusal};
 use crate::rules::{ElectionRules, TopicRules, Unclean};
 use crate::time::in_time;
@@ -16,14 +18,20 @@ use crate::time::in_time;
 ///
 /// # Errors
 /// When whoever asks may not alter the cluster, or the time was over before it began (R0.4). Refusals of single partitions are in the reply.
-pub fn elect(view: &View<'_>, command: &ElectLeaders) -> Result<Decision, Refusal> {
+pub fn elect(view: &View<'_>, logs: &Logs, command: &ElectLeaders) -> Result<Decision, Refusal> {
     view.expect_on_cluster(Operation::Alter)?;
     in_time(command.timeout_ms)?;
     let mut rules = TopicRules::of(view.image, view.settings);
     let mut records = Vec::new();
     let mut outcomes = Vec::new();
     let mut judge = |topic: &str, partition: i32| {
-        let elected = elect_one(view.image, &mut rules, command.kind, topic, partition);
+        let elected = elect_one(
+            view.image,
+            logs,
+            &mut rules,
+            command.kind,
+            &PartitionName(topic.to_owned(), partition),
+        );
         let refused = match elected {
             Ok(record) => {
                 records.push(Record::PartitionChanged(record));
@@ -60,7 +68,7 @@ pub fn elect(view: &View<'_>, command: &ElectLeaders) -> Result<Decision, Refusa
     }
     let decision = Decision {
         records,
-        ..Decision::of(Reply::LeadersElected(outcomes))
+        ..Decision::of(Reply::LeadersElected(outcomes)).because("an election was asked for")
     };
     Ok(match command.partitions {
         Some(_) => decision,
@@ -70,51 +78,35 @@ pub fn elect(view: &View<'_>, command: &ElectLeaders) -> Result<Decision, Refusa
 
 fn elect_one(
     image: &Image,
+    logs: &Logs,
     rules: &mut TopicRules<'_>,
     kind: ElectionKind,
-    name: &str,
-    index: i32,
+    name: &PartitionName,
 ) -> Result<PartitionChanged, Refusal> {
-    let unknown = || Refusal::UnknownTopic {
-        name: name.to_owned(),
-    };
-    let topic: &Topic = image.topic_named(name).ok_or_else(unknown)?;
-    let id = PartitionId {
-        topic: topic.id,
-        index: PartitionIndex(index),
-    };
-    let named = || PartitionName(name.to_owned(), index);
-    let partition: &Partition = topic
-        .partitions
-        .get(&id.index)
-        .ok_or_else(|| Refusal::UnknownPartition(named()))?;
+    let id = name.find(image)?;
+    let topic = &image.topics[&id.topic];
+    let partition = &topic.partitions[&id.index];
     let rules = rules.election(topic);
+    let why = || {
+        explain::partition(image, &Trail::default(), topic, id.index)
+            .map(|it| it.to_string())
+            .unwrap_or_default()
+    };
+    let preferred = partition.replicas.first().copied();
     match kind {
-        ElectionKind::Preferred => {
-            let preferred = partition.replicas.first().copied();
-            if partition.leader == preferred {
-                return Err(Refusal::ElectionNotNeeded(named()));
-            }
+        ElectionKind::Preferred if partition.leader != preferred => {
             let change = PartitionChange::of(id, partition, image, rules).electing(Election::Preferred);
             change
                 .record()
                 .filter(|record| record.leader == preferred.map(LeaderChange::To))
-                .ok_or_else(|| Refusal::PreferredLeaderNotAvailable(named()))
+                .ok_or_else(|| Refusal::PreferredLeaderNotAvailable(why()))
         }
-        ElectionKind::Unclean => {
-            if partition.leader.is_some() {
-                return Err(Refusal::ElectionNotNeeded(named()));
-            }
+        ElectionKind::Unclean if partition.leader.is_none() => {
             // Whoever asks takes the loss upon himself: the topic's configuration is not asked.
-            let rules = ElectionRules {
-                unclean: Unclean::Allowed,
-                ..rules
-            };
-            let change = PartitionChange::of(id, partition, image, rules);
-            change
-                .record()
-                .filter(|record| matches!(record.leader, Some(LeaderChange::To(_))))
-                .ok_or_else(|| Refusal::EligibleLeadersNotAvailable(named()))
+            let unclean = Unclean::Allowed;
+            let elected = best_log::election(image, logs, id, ElectionRules { unclean, ..rules });
+            elected.ok_or_else(|| Refusal::EligibleLeadersNotAvailable(why()))
         }
+        _ => Err(Refusal::ElectionNotNeeded(name.clone())),
     }
 }

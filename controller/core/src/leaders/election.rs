@@ -39,6 +39,8 @@ pub struct PartitionChange<'a> {
     eligible_served: bool,
     election: Election,
     movement: Movement,
+    /// The best log first; `None` while nobody was asked.
+    ranking: Option<Vec<BrokerId>>,
     replicas: Vec<BrokerId>,
     /// Replicas that get a directory with this change.
     placed: Vec<(BrokerId, DirectoryId)>,
@@ -72,6 +74,7 @@ impl<'a> PartitionChange<'a> {
             eligible_served: crate::rules::eligible_replicas_served(image),
             election: Election::Any,
             movement: Movement::default(),
+            ranking: None,
             replicas: before.replicas.clone(),
             placed: Vec::new(),
             emptied: None,
@@ -153,6 +156,14 @@ impl<'a> PartitionChange<'a> {
         self
     }
 
+    /// In which order an unclean election is to try the replicas. Without that it waits for [`super::best_log`], unless there is
+    /// nothing to weigh.
+    #[must_use]
+    pub fn ranking(mut self, ranking: Vec<BrokerId>) -> Self {
+        self.ranking = Some(ranking);
+        self
+    }
+
     /// The record that makes the change; nothing when nothing changes.
     #[must_use]
     pub fn record(mut self) -> Option<PartitionChanged> {
@@ -170,7 +181,8 @@ impl<'a> PartitionChange<'a> {
             // (R3.3).
             record.leader = Some(leader.map_or(LeaderChange::Nobody, LeaderChange::To));
         }
-        if !self.eligible_served {
+        // Where none is in sync, they are all that tells who has the data, also after the feature was turned off (R3.38).
+        if !self.eligible_served && (leader.is_some() || !self.before.in_sync.is_empty()) {
             self.eligible.clear();
         }
         record.eligible = (self.eligible != self.before.eligible).then(|| self.eligible.clone());
@@ -273,16 +285,21 @@ impl<'a> PartitionChange<'a> {
         if let Some(leader) = clean {
             return Elected::Clean(leader);
         }
-        if let Some(leader) = self.electable_last_known() {
-            return Elected::Uncleanly(leader);
+        self.elect_uncleanly().map_or(Elected::Nobody, Elected::Uncleanly)
+    }
+
+    fn elect_uncleanly(&self) -> Option<BrokerId> {
+        let last_known = self.electable_last_known();
+        if last_known.is_none() && (self.election, self.rules.unclean) != (Election::Any, Unclean::Allowed) {
+            return None;
         }
-        let unclean = match (self.election, self.rules.unclean) {
-            (Election::Any, Unclean::Allowed) => {
-                self.replicas.iter().copied().find(|id| self.is_acceptable(*id))
-            }
-            _ => None,
-        };
-        unclean.map_or(Elected::Nobody, Elected::Uncleanly)
+        let can_lead = |id: &BrokerId| self.replicas.contains(id) && self.is_acceptable(*id);
+        if let Some(ranking) = &self.ranking {
+            return ranking.iter().copied().find(can_lead);
+        }
+        let mut candidates = self.replicas.iter().copied().filter(can_lead);
+        let only = candidates.next().filter(|_| candidates.next().is_none());
+        only.filter(|_| only == last_known || self.replicas.len() == 1)
     }
 
     fn electable_last_known(&self) -> Option<BrokerId> {

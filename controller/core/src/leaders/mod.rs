@@ -4,6 +4,7 @@
 //! a broker itself may do is decided in [`crate::brokers`].
 
 pub mod alter_partition;
+pub mod best_log;
 pub mod departure;
 pub mod elect_leaders;
 pub mod election;

@@ -18,7 +18,9 @@ pub(crate) const ELECTIONS_MAX: usize = 1000;
 pub fn elect(view: &View<'_>) -> Decision {
     Decision {
         records: elections(view.image, view.settings),
-        ..Decision::of(Reply::Done).splittable()
+        ..Decision::of(Reply::Done)
+            .splittable()
+            .because("leadership goes back to preferred replicas")
     }
 }
 

@@ -4,6 +4,7 @@
 //! here; what a broker may do is decided in [`crate::brokers`].
 
 mod grace;
+mod logs;
 mod session;
 
 use std::collections::BTreeMap;
@@ -17,6 +18,7 @@ use crate::time::Moment;
 use grace::Breaks;
 use session::{Line, Session};
 
+pub use logs::Logs;
 pub use session::{FenceCause, Lapse, StreamEnd, StreamId};
 
 /// Sessions of brokers, keyed by broker and epoch (R1.8).
@@ -25,6 +27,8 @@ pub struct Liveness {
     sessions: BTreeMap<BrokerId, Session>,
     streams: BTreeMap<StreamId, (BrokerId, BrokerEpoch)>,
     breaks: Breaks,
+    /// Where logs end.
+    pub logs: Logs,
 }
 
 /// Whether somebody holds a broker id.

@@ -109,7 +109,9 @@ fn cancel(
     image: &Image,
     rules: ElectionRules,
 ) -> Result<Option<PartitionChanged>, Refusal> {
-    let changed = PartitionChange::of(id, held, image, rules).cancelled().record();
+    // Those that would stay are followers still, and have said nothing of their logs.
+    let change = PartitionChange::of(id, held, image, rules).ranking(held.replicas.clone());
+    let changed = change.cancelled().record();
     let elects = matches!(
         changed.as_ref().and_then(|it| it.leader),
         Some(LeaderChange::To(_))

@@ -53,7 +53,7 @@ fn they_are_written_once_in_the_life_of_a_cluster() {
 #[test]
 fn a_cluster_that_is_older_than_they_are_gets_them_beside_its_own() {
     let mut image = Image::default();
-    image.replay_all(&bootstrap_records(1)).unwrap();
+    image.replay_all(&bootstrap_records(1, &[])).unwrap();
     image.replay(&set("alice", Some(credential("own")))).unwrap();
     let mut world = World::follower(with_initial(&["alice", "bob"]), image);
 

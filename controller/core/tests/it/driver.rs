@@ -95,7 +95,7 @@ fn commands_wait_while_too_many_proposals_have_no_outcome() {
 #[test]
 fn an_empty_log_gets_the_bootstrap_records_once() {
     let mut world = World::new(settings(&[("min.insync.replicas", "2")]));
-    let expected = feature::bootstrap_records(2);
+    let expected = feature::bootstrap_records(2, &[]);
     assert_eq!(world.take_committed(), expected);
     world.lose();
     world.lead();
@@ -407,6 +407,7 @@ fn provenance_carries_the_wall_time_of_the_decision() {
         client_id: "cli".to_owned(),
         request_id: "r".to_owned(),
         wall_time_ms: 77,
+        ..Provenance::default()
     };
     let now = controller_core::time::Now {
         at: controller_core::time::Moment(Duration::from_secs(1000)),

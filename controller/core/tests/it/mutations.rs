@@ -18,7 +18,7 @@ use crate::world::{Quorum, World, settings};
 /// One partition a second for each client id, with a window of eleven seconds.
 fn world() -> World {
     let mut image = Image::default();
-    image.replay_all(&bootstrap_records(1)).unwrap();
+    image.replay_all(&bootstrap_records(1, &[])).unwrap();
     image.replay(&limit(1.0)).unwrap();
     let mut world = World::follower(settings(&[]), image);
     world.lead();
@@ -178,7 +178,7 @@ fn clients_without_a_limit_of_their_own_do_not_share_one_and_nodes_have_none() {
 #[test]
 fn a_client_may_be_ahead_for_as_long_as_configured() {
     let mut image = Image::default();
-    image.replay_all(&bootstrap_records(1)).unwrap();
+    image.replay_all(&bootstrap_records(1, &[])).unwrap();
     image.replay(&limit(0.001)).unwrap();
     let windows = [
         ("controller.quota.window.num", "2"),

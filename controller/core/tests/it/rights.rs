@@ -47,7 +47,7 @@ fn allowed(operation: Operation, resource_type: ResourceType, name: &str) -> Acl
 /// A cluster with topics `orders` and `secret`, and what Alice may.
 fn world(acls: &[Acl]) -> World {
     let mut image = Image::default();
-    image.replay_all(&bootstrap_records(1)).unwrap();
+    image.replay_all(&bootstrap_records(1, &[])).unwrap();
     for acl in acls {
         image.replay(&Record::AclAdded(acl.clone())).unwrap();
     }

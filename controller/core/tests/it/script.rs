@@ -4,6 +4,8 @@
 //! environment the lower part is written instead of compared: read what it says before you keep it.
 
 mod access;
+mod elections;
+mod levels;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,8 +14,8 @@ use std::time::Duration;
 
 use controller_core::command::{
     AlterConfigs, AlterPartition, AssignDirectories, Assignment, Command, ConfigAlteration, ConfigOperation,
-    ConfigWish, CreatePartitions, CreateTopics, DeleteTopics, ElectLeaders, ElectionKind, InSyncMember,
-    InSyncProposal, MorePartitions, NewTopic, Reassign, Reassignment, Reply, TopicRef,
+    ConfigWish, CreatePartitions, CreateTopics, DeleteTopics, InSyncMember, InSyncProposal, MorePartitions,
+    NewTopic, Reassign, Reassignment, Reply, TopicRef,
 };
 use controller_core::driver::event::Effect;
 use controller_core::liveness::StreamEnd;
@@ -136,7 +138,10 @@ impl Player {
     fn line(&mut self, text: &str) {
         let line = Line::of(text);
         let result = self.act(&line);
-        let is_quiet = matches!(line.verb, "brokers" | "topic" | "quorum" | "beats" | "lease");
+        let is_quiet = matches!(
+            line.verb,
+            "brokers" | "topic" | "quorum" | "beats" | "lease" | "log"
+        );
         let records = self.world.take_committed();
         let notices = self.world.take_notices();
         let told: Vec<String> = notices
@@ -184,6 +189,10 @@ impl Player {
             "reassign" => self.reassign(line),
             "unregister" => self.ask(Command::UnregisterBroker(line.broker())),
             "elect" => self.elect(line),
+            "preview" => self.preview(line),
+            "log" => self.log(line),
+            "reports" => self.reports(line),
+            "finalise" => self.finalise(line),
             "elect-preferred" => self.ask(Command::ElectPreferredLeaders),
             "silence" => {
                 self.world.processes.get_mut(&line.broker()).unwrap().beats = false;
@@ -201,7 +210,7 @@ impl Player {
             "wait" => {
                 let ms: u64 = line.words[0].trim_end_matches("ms").parse().unwrap();
                 self.world.pass(Duration::from_millis(ms));
-                None
+                self.elections_answered()
             }
             "stall" => {
                 let ms: u64 = line.words[0].trim_end_matches("ms").parse().unwrap();
@@ -328,9 +337,11 @@ impl Player {
     fn configure(&mut self, line: &Line<'_>) -> Option<String> {
         let resource = match line.words[0] {
             "all-brokers" => ConfigResource::ClusterDefault,
-            name => match name.parse().map(BrokerId) {
-                Ok(broker) => ConfigResource::Broker(broker),
-                Err(_) => ConfigResource::Topic(name.to_owned()),
+            name => match (name.parse().map(BrokerId), name.split_once(':')) {
+                (Ok(broker), _) => ConfigResource::Broker(broker),
+                (_, Some(("group", name))) => ConfigResource::Group(name.to_owned()),
+                (_, Some((_, name))) => ConfigResource::ClientMetrics(name.to_owned()),
+                _ => ConfigResource::Topic(name.to_owned()),
             },
         };
         let sets = line.pairs.iter().map(|(key, value)| {
@@ -356,25 +367,6 @@ impl Player {
         self.ask(Command::AlterConfigs(AlterConfigs {
             resources: vec![ConfigAlteration { resource, wish }],
             validate_only: line.says("validate-only"),
-        }))
-    }
-
-    /// `preferred` or `unclean`, then partitions; none is all of them.
-    fn elect(&mut self, line: &Line<'_>) -> Option<String> {
-        let kind = match line.words[0] {
-            "preferred" => ElectionKind::Preferred,
-            "unclean" => ElectionKind::Unclean,
-            other => panic!("no such election: {other}"),
-        };
-        let named = line.words[1..].iter().map(|text| {
-            let (topic, index) = text.rsplit_once('-').expect("topic-partition");
-            (topic.to_owned(), index.parse().unwrap())
-        });
-        let named: Vec<(String, i32)> = named.collect();
-        self.ask(Command::ElectLeaders(ElectLeaders {
-            kind,
-            partitions: (!named.is_empty()).then_some(named),
-            timeout_ms: 1000,
         }))
     }
 
@@ -412,10 +404,8 @@ impl Player {
             match *key {
                 "cluster" => command.cluster_id = Some((*value).to_owned()),
                 "rack" => command.rack = Some((*value).to_owned()),
-                "directories" => {
-                    let ids = value.split(',').map(|id| DirectoryId(Uuid(id.parse().unwrap())));
-                    command.directories = ids.collect();
-                }
+                "directories" => command.directories = directories(value),
+                "older-release" => command.features = levels::older_release(value.parse().unwrap()),
                 other => panic!("no such key: {other}"),
             }
         }
@@ -437,14 +427,9 @@ impl Player {
                     end.0 -= value.parse::<i64>().unwrap();
                 }
                 "epoch" => heartbeat.epoch = BrokerEpoch(value.parse().unwrap()),
-                "offline" => {
-                    let ids = value.split(',').map(|id| DirectoryId(Uuid(id.parse().unwrap())));
-                    heartbeat.offline_directories = ids.collect();
-                }
-                "full" => {
-                    let ids = value.split(',').map(|id| DirectoryId(Uuid(id.parse().unwrap())));
-                    heartbeat.full_directories = ids.collect();
-                }
+                "offline" => heartbeat.offline_directories = directories(value),
+                "full" => heartbeat.full_directories = directories(value),
+                "cordoned" => heartbeat.cordoned_directories = Some(directories(value)),
                 other => panic!("no such key: {other}"),
             }
         }
@@ -623,7 +608,9 @@ impl Player {
                 format!("EligibleReplicasCleared {name}")
             }
             Record::ProducerIdsAllocated { next, .. } => format!("ProducerIdsAllocated next={next}"),
-            other => access::record(other).unwrap_or_else(|| format!("{other:?}")),
+            other => access::record(other)
+                .or_else(|| levels::record(other))
+                .unwrap_or_else(|| format!("{other:?}")),
         }
     }
 
@@ -660,6 +647,11 @@ impl Player {
 
 fn ids(text: &str) -> Vec<BrokerId> {
     text.split(',').map(|id| BrokerId(id.parse().unwrap())).collect()
+}
+
+fn directories(text: &str) -> Vec<DirectoryId> {
+    let ids = text.split_terminator(',');
+    ids.map(|id| DirectoryId(Uuid(id.parse().unwrap()))).collect()
 }
 
 fn list_of(ids: &[BrokerId]) -> String {
@@ -752,6 +744,7 @@ fn answer(result: &Result<Reply, Refusal>) -> Option<String> {
                 false => Some(format!("answer {}", told.join(", "))),
             }
         }
+        Reply::Surveyed(survey) => Some(format!("answer {survey}")),
         Reply::ProducerIds { first, count } => Some(format!("answer first={first} count={count}")),
         Reply::Throttled { reply, .. } => {
             answer(&Ok(reply.as_ref().clone())).map(|text| format!("{text}, throttled"))
@@ -774,6 +767,7 @@ fn notice(effect: &Effect) -> String {
             "broker {broker} is given up: {cause:?} after {} ms",
             silent.as_millis()
         ),
+        Effect::ElectedUncleanly(survey) => format!("unclean: {survey}"),
         other => format!("{other:?}"),
     }
 }

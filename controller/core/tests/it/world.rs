@@ -16,8 +16,8 @@ use controller_core::time::{Moment, Now};
 use metadata::batch::Provenance;
 use metadata::config::{ControllerSettings, NodeConfig};
 use metadata::feature;
-use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, Term};
-use metadata::image::Image;
+use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, Term};
+use metadata::image::{Image, LogReach, LogReport};
 use metadata::record::{Endpoint, Record, SecurityProtocol};
 use metadata::replay::Application;
 use metadata::uuid::Uuid;
@@ -49,6 +49,8 @@ pub struct Process {
     /// Whether it sends heartbeats while time passes.
     pub beats: bool,
     pub stream: Option<StreamId>,
+    /// Where its logs end, and what it knows to be committed. Of others it says nothing, as an older release does.
+    pub logs: BTreeMap<PartitionId, (LogReach, i64)>,
     next_beat: Duration,
 }
 
@@ -337,6 +339,7 @@ impl World {
             rack,
             beats: true,
             stream: Some(stream),
+            logs: BTreeMap::new(),
             next_beat: self.now + HEARTBEAT_INTERVAL,
         };
         self.processes.insert(broker, process);
@@ -345,6 +348,20 @@ impl World {
 
     /// A heartbeat of a process that has applied everything and wants to serve.
     pub fn heartbeat(&self, broker: BrokerId) -> Heartbeat {
+        let logs = self.processes[&broker]
+            .logs
+            .iter()
+            .filter_map(|(id, &(reach, committed_end))| {
+                let leader_epoch = self.image().partition(*id)?.leader_epoch;
+                Some((
+                    *id,
+                    LogReport {
+                        leader_epoch,
+                        reach,
+                        committed_end,
+                    },
+                ))
+            });
         Heartbeat {
             broker,
             epoch: self.processes[&broker].epoch,
@@ -353,6 +370,8 @@ impl World {
             want_shutdown: false,
             offline_directories: Vec::new(),
             full_directories: Vec::new(),
+            cordoned_directories: None,
+            logs: logs.collect(),
         }
     }
 

@@ -12,19 +12,19 @@ alerts:
     for: 1m
     severity: critical
     summary: "{{ $value }} partitions have no leader."
-    command: exec statefulset/RELEASE-controller -- millrace status --check
+    command: exec statefulset/RELEASE-controller -- millrace explain
   - name: UnderMinIsr
     when: sum(kafka_server_replicamanager_underminisrpartitioncount{OURS}) > 0
     for: 1m
     severity: critical
     summary: "{{ $value }} partitions take no writes with acks=all."
-    command: exec statefulset/RELEASE-controller -- millrace status --check
+    command: exec statefulset/RELEASE-controller -- millrace explain
   - name: UnderReplicated
     when: sum(kafka_server_replicamanager_underreplicatedpartitions{OURS}) > 0
     for: 15m
     severity: warning
     summary: "{{ $value }} partitions lack a replica."
-    command: exec statefulset/RELEASE-controller -- millrace status
+    command: exec statefulset/RELEASE-controller -- millrace explain
   - name: UncleanElection
     when: increase(kafka_controller_controllerstats_uncleanleaderelections_total{OURS}[10m]) > 0
     for: 0m

@@ -115,6 +115,8 @@ fn view(target: &Target, one: &DescribeConfigsResourceResult) -> Value {
         Target::Topic(_) => 1,
         Target::Broker(_) => 2,
         Target::Brokers => 3,
+        Target::ClientMetrics(_) => 7,
+        Target::Group(_) => 8,
     };
     Value {
         key: one.name.clone(),

@@ -1,5 +1,7 @@
 //! `millrace config`: what is configured for topics and brokers, and changes to it.
 
+mod change;
+mod effect;
 mod get;
 mod set;
 pub mod spelling;
@@ -13,7 +15,8 @@ use crate::commands::options::Bootstrap;
 use crate::outcome::Failure;
 use crate::terminal::Style;
 
-use set::Change;
+use change::Change;
+use set::Trial;
 use target::Target;
 
 /// What to do with configurations.
@@ -24,7 +27,7 @@ pub enum ConfigCommand {
         /// Where the cluster is.
         #[command(flatten)]
         at: Bootstrap,
-        /// topic:NAME, broker:ID, or brokers for all of them.
+        /// topic:NAME, broker:ID, brokers for all of them, group:NAME or client-metrics:NAME.
         target: Target,
         /// Keys; none means all.
         keys: Vec<String>,
@@ -37,7 +40,7 @@ pub enum ConfigCommand {
         /// Where the cluster is.
         #[command(flatten)]
         at: Bootstrap,
-        /// topic:NAME, broker:ID, or brokers for all of them.
+        /// topic:NAME, broker:ID, brokers for all of them, group:NAME or client-metrics:NAME.
         target: Target,
         /// What to change.
         #[command(flatten)]
@@ -45,6 +48,9 @@ pub enum ConfigCommand {
         /// Only ask whether it would be taken.
         #[arg(long)]
         validate_only: bool,
+        /// The same, and show the effect: partitions that would be under their minimum, bytes that retention would delete.
+        #[arg(long)]
+        dry_run: bool,
     },
 }
 
@@ -68,9 +74,15 @@ pub async fn run(command: &ConfigCommand, style: Style) -> Result<(), Failure> {
             target,
             change,
             validate_only,
+            dry_run,
         } => {
             let mut cluster = Cluster::connect(&at.access()?).await?;
-            set::run(&mut cluster, target, change, *validate_only, style).await
+            let trial = match (dry_run, validate_only) {
+                (true, _) => Trial::WithEffect,
+                (false, true) => Trial::Validated,
+                (false, false) => Trial::None,
+            };
+            set::run(&mut cluster, target, change, trial, style).await
         }
     }
 }

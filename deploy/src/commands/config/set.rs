@@ -1,35 +1,29 @@
 //! `millrace config set`: all changes of one command together, or none.
 
-use clap::Args;
 use serde::Serialize;
 use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableConfig};
 
+use super::change::Change;
+use super::effect::Effect;
 use super::spelling::with_suggestion;
 use super::target::{Target, client_for, only, resource};
 use super::warnings::{self, Kind};
 use crate::cluster::Cluster;
 use crate::cluster::refusal::refuse_change;
-use crate::commands::options::pair;
 use crate::outcome::Failure;
 use crate::terminal::table::counted;
 use crate::terminal::{Style, say, say_json, tell};
 
-/// Changes to configurations.
-#[derive(Debug, Args)]
-pub struct Change {
-    /// New values.
-    #[arg(value_name = "KEY=VALUE", value_parser = pair)]
-    pub set: Vec<(String, String)>,
-    /// A key that falls back to what holds otherwise; may be repeated.
-    #[arg(long, value_name = "KEY")]
-    pub delete: Vec<String>,
-    /// Values to add to a list; may be repeated.
-    #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
-    pub append: Vec<(String, String)>,
-    /// Values to take out of a list; may be repeated.
-    #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
-    pub subtract: Vec<(String, String)>,
+/// How far a change goes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Trial {
+    /// It is made.
+    None,
+    /// The cluster says whether it would take it.
+    Validated,
+    /// And what it would do is worked out.
+    WithEffect,
 }
 
 #[derive(Debug, Serialize)]
@@ -38,6 +32,8 @@ struct Changed {
     changes: usize,
     validated_only: bool,
     without_effect: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    effect: Option<Effect>,
 }
 
 /// Changes, or only asks whether it could be changed.
@@ -48,7 +44,7 @@ pub async fn run(
     cluster: &mut Cluster,
     target: &Target,
     change: &Change,
-    validate_only: bool,
+    trial: Trial,
     style: Style,
 ) -> Result<(), Failure> {
     let configs = wanted(change);
@@ -57,7 +53,7 @@ pub async fn run(
             "nothing to change: give KEY=VALUE, --delete, --append or --subtract".into(),
         ]));
     }
-    let changes = configs.len();
+    let (changes, validate_only) = (configs.len(), trial != Trial::None);
     let (resource_type, resource_name) = resource(target);
     let question = IncrementalAlterConfigsRequest {
         resources: vec![AlterConfigsResource {
@@ -91,16 +87,22 @@ pub async fn run(
     }
     let idle = warnings.into_iter().filter(|one| one.kind == Kind::WithoutEffect);
     let without_effect = idle.map(|one| one.key).collect();
+    let effect = match trial {
+        Trial::WithEffect => Some(Effect::of(cluster, target, change).await?),
+        Trial::None | Trial::Validated => None,
+    };
     match style {
         Style::Json => say_json(&Changed {
             resource: target.to_string(),
             changes,
             validated_only: validate_only,
             without_effect,
+            effect,
         }),
         Style::Text => {
             let done = if validate_only { "would be taken" } else { "made" };
             say(&format!("{target}: {} {done}", counted(changes, "change")));
+            effect.iter().flat_map(Effect::lines).for_each(|line| say(&line));
         }
     }
     Ok(())

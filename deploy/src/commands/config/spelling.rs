@@ -10,6 +10,8 @@ pub(super) const fn scope(target: &Target) -> Scope {
     match target {
         Target::Topic(_) => Scope::Topic,
         Target::Broker(_) | Target::Brokers => Scope::Node,
+        Target::Group(_) => Scope::Group,
+        Target::ClientMetrics(_) => Scope::ClientMetrics,
     }
 }
 

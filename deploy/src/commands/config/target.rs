@@ -15,15 +15,22 @@ pub enum Target {
     Broker(i32),
     /// What holds for every broker that says nothing else.
     Brokers,
+    /// A group's.
+    Group(String),
+    /// That of a subscription of client metrics.
+    ClientMetrics(String),
 }
 
 impl std::str::FromStr for Target {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let bad = || format!("{text:?} is not topic:NAME, broker:ID or brokers");
+        let bad =
+            || format!("{text:?} is not topic:NAME, broker:ID, brokers, group:NAME or client-metrics:NAME");
         match text.split_once(':') {
             Some(("topic", name)) if !name.is_empty() => Ok(Self::Topic(name.to_owned())),
+            Some(("group", name)) if !name.is_empty() => Ok(Self::Group(name.to_owned())),
+            Some(("client-metrics", name)) if !name.is_empty() => Ok(Self::ClientMetrics(name.to_owned())),
             Some(("broker", id)) => id.parse().map(Self::Broker).map_err(|_| bad()),
             None if text == "brokers" => Ok(Self::Brokers),
             _ => Err(bad()),
@@ -37,6 +44,8 @@ impl std::fmt::Display for Target {
             Self::Topic(name) => write!(f, "topic:{name}"),
             Self::Broker(id) => write!(f, "broker:{id}"),
             Self::Brokers => f.write_str("brokers"),
+            Self::Group(name) => write!(f, "group:{name}"),
+            Self::ClientMetrics(name) => write!(f, "client-metrics:{name}"),
         }
     }
 }
@@ -45,10 +54,14 @@ impl std::fmt::Display for Target {
 pub fn resource(target: &Target) -> (i8, String) {
     const TOPIC: i8 = 2;
     const BROKER: i8 = 4;
+    const CLIENT_METRICS: i8 = 16;
+    const GROUP: i8 = 32;
     match target {
         Target::Topic(name) => (TOPIC, name.clone()),
         Target::Broker(id) => (BROKER, id.to_string()),
         Target::Brokers => (BROKER, String::new()),
+        Target::Group(name) => (GROUP, name.clone()),
+        Target::ClientMetrics(name) => (CLIENT_METRICS, name.clone()),
     }
 }
 
@@ -64,7 +77,7 @@ pub async fn client_for(cluster: &mut Cluster, target: &Target) -> Result<Client
     let known: BTreeMap<_, _> = cluster.brokers().clone();
     match target {
         Target::Broker(id) => cluster.take(*id).await,
-        Target::Topic(_) | Target::Brokers => {
+        _ => {
             let mut addresses = vec![cluster.any().address().clone()];
             addresses.extend(
                 known

@@ -66,10 +66,10 @@ pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Resu
 }
 
 /// What its coordinator says of a group, a refusal too, and where that is.
-pub(super) async fn described(
-    cluster: &mut Cluster,
-    group: &str,
-) -> Result<(DescribedGroup, Address), Failure> {
+///
+/// # Errors
+/// When no coordinator answers.
+pub async fn described(cluster: &mut Cluster, group: &str) -> Result<(DescribedGroup, Address), Failure> {
     let question = DescribeGroupsRequest {
         groups: vec![group.to_owned()],
         ..Default::default()

@@ -8,6 +8,8 @@ mod scope;
 
 use clap::Subcommand;
 
+pub use describe::described;
+
 use crate::cluster::Cluster;
 use crate::commands::options::Bootstrap;
 use crate::outcome::Failure;

@@ -152,7 +152,10 @@ async fn one(broker: &BrokerView, access: &Access) -> Result<Vec<LogDirView>, Fa
     let address: Address = broker.endpoint.parse().map_err(Failure::Refused)?;
     let mut client = Client::connect(&access.to(vec![address])).await?;
     // All partitions.
-    let question = DescribeLogDirsRequest { topics: None };
+    let question = DescribeLogDirsRequest {
+        topics: None,
+        ..Default::default()
+    };
     let (_, answer) = client.ask(4, &question).await?;
     refuse(answer.error_code, None, "they cannot be described")?;
     Ok(answer.results.iter().map(|dir| view(broker.id, dir)).collect())

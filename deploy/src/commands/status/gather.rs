@@ -12,6 +12,8 @@ use super::{certificates, disks, held, leaderless, unserved};
 use crate::cluster::access::Access;
 use crate::cluster::ask::{self, BrokerView, ClusterView, TopicView};
 use crate::cluster::client::Client;
+use crate::cluster::quorum::Quorum;
+use crate::commands::explain::{self, ExplanationView};
 use crate::outcome::{ClientError, Failure};
 use crate::typed::all;
 
@@ -47,6 +49,7 @@ async fn without_brokers(args: &StatusArgs, access: &Access, error: &ClientError
         unserved: Vec::new(),
         transactions: None,
         certificates: certificates.views(),
+        explained: None,
         unknown: vec![format!("brokers and partitions: {error}")],
     }
 }
@@ -85,6 +88,7 @@ async fn gather(mut client: Client, args: &StatusArgs) -> StatusView {
     if let Some(quorum) = &quorum {
         certificates.add_controllers(quorum);
     }
+    let explained = explained(args, &access, partitions.as_ref()).await;
     let cluster_id = cluster.as_ref().map(|cluster| cluster.cluster_id.clone());
     StatusView {
         cluster_id,
@@ -95,8 +99,22 @@ async fn gather(mut client: Client, args: &StatusArgs) -> StatusView {
         unserved,
         transactions,
         certificates: certificates.views(),
+        explained,
         unknown,
     }
+}
+
+/// A status is whole without it: not everybody may ask controllers.
+async fn explained(
+    args: &StatusArgs,
+    access: &Access,
+    partitions: Option<&PartitionsView>,
+) -> Option<ExplanationView> {
+    partitions.filter(|it| {
+        !it.leaderless.is_empty() || it.under_min_in_sync.as_ref().is_some_and(|few| !few.is_empty())
+    })?;
+    let asking = async { explain::of_cluster(&Quorum::find(access, all(&args.controllers)).await?).await };
+    tokio::time::timeout(PATIENCE, asking).await.ok()?.ok()
 }
 
 async fn partitions(

@@ -131,9 +131,8 @@ fn said(step: &Step) -> String {
         Step::AskAgain => "it is not known who may lead; look again in a moment".to_owned(),
         Step::GiveUp(topic) => format!(
             "no broker is known to have all that is committed. Where a disk was replaced, put back the one with the data and \
-             restart its broker. Then `kafka-leader-election --election-type unclean --topic {topic} --partition N` lets the \
-             first of the replicas that is there lead with what it has: what it has not is lost. Where that is not the one with \
-             the data, stop the brokers in front of it meanwhile. `millrace config set topic:{topic} \
+             restart its broker. Then `millrace partition recover {topic}-N --preview` shows which log would go on, and \
+             what is lost with it; --execute elects it. `millrace config set topic:{topic} \
              unclean.leader.election.enable=true` does it to every partition of {topic} that has no leader: bring back \
              first whoever has the others, and take it away with `--delete unclean.leader.election.enable`"
         ),
@@ -242,7 +241,7 @@ mod tests {
         for part in [
             "orders-3: no broker is known",
             "put back the one with the data",
-            "`kafka-leader-election --election-type unclean --topic orders --partition N`",
+            "`millrace partition recover orders-N --preview`",
             "is lost",
             "`millrace config set topic:orders unclean.leader.election.enable=true` does it to every partition",
             "take it away",

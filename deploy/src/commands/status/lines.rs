@@ -21,6 +21,10 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     lines.extend(broker_lines(view.brokers.as_deref(), &view.log_dirs));
     lines.push(String::new());
     lines.extend(partition_lines(view.partitions.as_ref()));
+    if let Some(explained) = &view.explained {
+        lines.push("  how it came to that; `millrace explain` says more:".to_owned());
+        lines.extend(explained.cause_lines());
+    }
     let mut of_logs: Vec<String> = view.unserved.iter().map(|one| one.trouble()).collect();
     of_logs.extend(view.log_dirs.iter().flat_map(LogDirView::troubles_of_logs));
     if !of_logs.is_empty() {

@@ -44,6 +44,7 @@ fn seen(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> StatusVie
         answers: None,
     };
     StatusView {
+        explained: None,
         cluster_id: Some("c".to_owned()),
         quorum: None,
         brokers: Some(vec![broker(1, false), broker(2, true)]),

@@ -9,6 +9,7 @@ use super::partitions::PartitionsView;
 use super::quorum::{ControllerView, QuorumView};
 use super::unserved::Unserved;
 use crate::cluster::ask::BrokerView;
+use crate::commands::explain::ExplanationView;
 use crate::terminal::table::{counted, numbers};
 
 /// The state of a cluster.
@@ -30,6 +31,8 @@ pub struct StatusView {
     pub transactions: Option<HeldView>,
     /// Certificates in use, those that end first in front; none in plain text.
     pub certificates: Vec<CertificateView>,
+    /// How partitions came to be without a leader or under their minimum; absent where none is, or no controller tells.
+    pub explained: Option<ExplanationView>,
     /// What could not be asked, in sentences.
     pub unknown: Vec<String>,
 }

@@ -5,11 +5,13 @@ use wire::ErrorCode;
 use wire::messages::DeleteTopicsRequest;
 use wire::messages::delete_topics::DeleteTopicState;
 
-use crate::cluster::ask::CHANGE_TIMEOUT_MS;
+use crate::cluster::ask::{self, CHANGE_TIMEOUT_MS};
 use crate::cluster::client::Client;
 use crate::cluster::refusal::refuse_change;
+use crate::cluster::{Cluster, sizes};
 use crate::outcome::Failure;
-use crate::terminal::{Style, say, say_json};
+use crate::terminal::table::{counted, numbers, sized};
+use crate::terminal::{Style, say, say_json, tell};
 
 /// What a topic that does not exist means to a deletion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,4 +78,43 @@ pub async fn run(
     } else {
         Err(Failure::Refused(refused.join("\n")))
     }
+}
+
+/// Shows what would go.
+///
+/// # Errors
+/// When the cluster cannot be asked, or a topic that must exist does not.
+pub async fn dry_run(
+    cluster: &mut Cluster,
+    names: &[String],
+    if_exists: bool,
+    style: Style,
+) -> Result<(), Failure> {
+    cluster.metadata(&[]).await?;
+    let all = match if_exists {
+        true => ask::all_topics(cluster.any()).await?,
+        false => ask::topics(cluster.any(), names).await?,
+    };
+    let topics: Vec<_> = all.iter().filter(|topic| names.contains(&topic.name)).collect();
+    let sizes = sizes::of(cluster, &topics, None, None).await;
+    if !sizes.untold.is_empty() {
+        tell(&format!(
+            "what brokers {} hold is not counted: they do not say it",
+            numbers(&sizes.untold)
+        ));
+    }
+    let each = topics.iter().map(|it| {
+        (
+            &it.name,
+            it.partitions.len(),
+            sizes.by_topic.get(&it.name).copied().unwrap_or(0),
+        )
+    });
+    match style {
+        Style::Json => say_json(&each.map(|(topic, partitions, bytes)| serde_json::json!({ "topic": topic, "deleted": false, "partitions": partitions, "bytes": bytes })).collect::<Vec<_>>()),
+        Style::Text => each.for_each(|(topic, partitions, bytes)| {
+            say(&format!("would delete {topic}: {}, {} on all replicas together", counted(partitions, "partition"), sized(bytes)));
+        }),
+    }
+    Ok(())
 }

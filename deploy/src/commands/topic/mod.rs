@@ -8,6 +8,7 @@ mod list;
 
 use clap::Subcommand;
 
+use crate::cluster::Cluster;
 use crate::cluster::client::Client;
 use crate::commands::options::Bootstrap;
 use crate::outcome::Failure;
@@ -49,6 +50,9 @@ pub enum TopicCommand {
         /// Succeed where a topic does not exist.
         #[arg(long)]
         if_exists: bool,
+        /// Only show what would go.
+        #[arg(long)]
+        dry_run: bool,
     },
 }
 
@@ -68,7 +72,23 @@ pub async fn run(command: &TopicCommand, style: Style) -> Result<(), Failure> {
             let mut client = Client::connect(&at.access()?).await?;
             describe::run(&mut client, names, style).await
         }
-        TopicCommand::Delete { at, names, if_exists } => {
+        TopicCommand::Delete {
+            at,
+            names,
+            if_exists,
+            dry_run: true,
+        } => {
+            delete::dry_run(
+                &mut Cluster::connect(&at.access()?).await?,
+                names,
+                *if_exists,
+                style,
+            )
+            .await
+        }
+        TopicCommand::Delete {
+            at, names, if_exists, ..
+        } => {
             let mut client = Client::connect(&at.access()?).await?;
             let missing = if *if_exists {
                 Missing::IsFine

@@ -79,6 +79,7 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
         RecordType::AclRemoved => Record::AclRemoved(access::read_acl(fields, read(bytes)?)?),
         RecordType::QuotaSet => access::read_quota(fields, read(bytes)?)?,
         RecordType::ScramCredentialSet => access::read_credential(fields, read(bytes)?)?,
+        RecordType::DirectoriesCordoned => fields.cordoned(&read(bytes)?)?,
         RecordType::AccessBegun => {
             read::<messages::Nothing>(bytes)?;
             Record::AccessBegun
@@ -91,6 +92,13 @@ fn read<M: Message + Default>(bytes: &Bytes) -> Result<M, DecodeError> {
 }
 
 impl Fields {
+    fn cordoned(self, it: &messages::DirectoriesCordoned) -> Result<Record, DecodeError> {
+        Ok(Record::DirectoriesCordoned {
+            broker: self.broker("broker", it.broker)?,
+            directories: self.directories(&it.directories)?,
+        })
+    }
+
     fn whole(self, field: &'static str, number: i64) -> Result<i64, DecodeError> {
         (number >= 0).then_some(number).ok_or(self.invalid(field))
     }

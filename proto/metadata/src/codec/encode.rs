@@ -41,11 +41,7 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             stored(&config_changed(resource, key, value.as_ref())),
         ),
         Record::FeatureLevelSet { name, level } => {
-            let message = messages::FeatureLevelSet {
-                name: name.clone(),
-                level: i32::from(*level),
-            };
-            (RecordType::FeatureLevelSet, stored(&message))
+            (RecordType::FeatureLevelSet, stored(&level_set(name, *level)))
         }
         Record::ProducerIdsAllocated {
             broker,
@@ -79,6 +75,24 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             stored(&access::credential(user, *mechanism, credential.as_ref())),
         ),
         Record::AccessBegun => (RecordType::AccessBegun, stored(&messages::Nothing {})),
+        Record::DirectoriesCordoned { broker, directories } => (
+            RecordType::DirectoriesCordoned,
+            stored(&cordoned(*broker, directories)),
+        ),
+    }
+}
+
+fn cordoned(broker: BrokerId, ids: &[DirectoryId]) -> messages::DirectoriesCordoned {
+    messages::DirectoriesCordoned {
+        broker: broker.0,
+        directories: directories(ids),
+    }
+}
+
+fn level_set(name: &str, level: i16) -> messages::FeatureLevelSet {
+    messages::FeatureLevelSet {
+        name: name.to_owned(),
+        level: level.into(),
     }
 }
 

@@ -26,10 +26,12 @@ pub(super) enum RecordType {
     EligibleReplicasCleared = 28,
     /// Kafka begins a cluster with a snapshot, and needs none.
     AccessBegun = 1000,
+    /// Kafka has it in the records of registrations.
+    DirectoriesCordoned = 1001,
 }
 
 impl RecordType {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::BrokerRegistered,
         Self::BrokerUnregistered,
         Self::TopicCreated,
@@ -47,6 +49,7 @@ impl RecordType {
         Self::QuotaSet,
         Self::ScramCredentialSet,
         Self::AccessBegun,
+        Self::DirectoriesCordoned,
     ];
 
     pub fn number(self) -> u32 {

@@ -6,6 +6,10 @@ pub const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The most records of one batch (R0.7, R0.8).
 pub const BATCH_RECORDS_MAX: usize = 10_000;
 
+/// What to do about metadata that this release cannot read.
+pub const NEWER_RELEASE: &str =
+    "a newer release wrote it: start this node with the release that the others run";
+
 /// Bytes that are not what they claim to be, or come from a newer release.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
@@ -19,7 +23,7 @@ pub enum DecodeError {
     #[error("malformed: {0}")]
     Malformed(String),
     /// A record type of another release.
-    #[error("unknown record type {record_type} version {version}")]
+    #[error("unknown record type {record_type} version {version}; {NEWER_RELEASE}")]
     UnknownType {
         /// As stored.
         record_type: u32,
@@ -27,7 +31,7 @@ pub enum DecodeError {
         version: u32,
     },
     /// A shape of another release.
-    #[error("unknown version {version} of record type {record_type}")]
+    #[error("unknown version {version} of record type {record_type}; {NEWER_RELEASE}")]
     UnknownVersion {
         /// As stored.
         record_type: u32,

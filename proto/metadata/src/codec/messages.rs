@@ -27,6 +27,11 @@ pub(super) struct Provenance {
     pub request_id: String,
     #[prost(int64, tag = "4")]
     pub wall_time_ms: i64,
+    // Releases that do not know these two pass over them: no replay depends on them.
+    #[prost(string, tag = "5")]
+    pub client_host: String,
+    #[prost(string, tag = "6")]
+    pub reason: String,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -139,6 +144,14 @@ pub(super) struct BrokerUnregistered {
     pub broker: i32,
     #[prost(int64, tag = "2")]
     pub epoch: i64,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct DirectoriesCordoned {
+    #[prost(int32, tag = "1")]
+    pub broker: i32,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub directories: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]

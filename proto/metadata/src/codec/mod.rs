@@ -22,7 +22,7 @@ use crate::record::Record;
 
 pub use encoded::Encoded;
 use encoded::{RecordType, VERSION};
-pub use error::{BATCH_BYTES_MAX, BATCH_RECORDS_MAX, DecodeError};
+pub use error::{BATCH_BYTES_MAX, BATCH_RECORDS_MAX, DecodeError, NEWER_RELEASE};
 use error::{malformed, within_limit};
 
 impl Record {
@@ -78,6 +78,8 @@ impl MetadataBatch {
             provenance: Some(messages::Provenance {
                 actor: self.provenance.actor.clone(),
                 client_id: self.provenance.client_id.clone(),
+                client_host: self.provenance.client_host.clone(),
+                reason: self.provenance.reason.clone(),
                 request_id: self.provenance.request_id.clone(),
                 wall_time_ms: self.provenance.wall_time_ms,
             }),
@@ -110,6 +112,8 @@ impl MetadataBatch {
             provenance: Provenance {
                 actor: provenance.actor,
                 client_id: provenance.client_id,
+                client_host: provenance.client_host,
+                reason: provenance.reason,
                 request_id: provenance.request_id,
                 wall_time_ms: provenance.wall_time_ms,
             },

@@ -310,6 +310,13 @@ fn golden_of_quotas_and_credentials() -> Vec<(Record, &'static str)> {
             "080b10011a050a01751001",
         ),
         (Record::AccessBegun, "08e8071001"),
+        (
+            Record::DirectoriesCordoned {
+                broker: BrokerId(1),
+                directories: vec![DirectoryId(Uuid(7))],
+            },
+            "08e90710011a140801121000000000000000000000000000000007",
+        ),
     ]
 }
 
@@ -345,6 +352,7 @@ fn batch() -> MetadataBatch {
             client_id: "c".to_owned(),
             request_id: "r-1".to_owned(),
             wall_time_ms: 1_700_000_000_000,
+            ..Provenance::default()
         },
         records: vec![Record::NoOp, Record::TopicDeleted { topic: topic() }],
     }

@@ -171,7 +171,7 @@ impl BrokerSettings {
             login_to_brokers,
             super_users: super_users(config, &mut errors),
             authorizer: authorizer(config, &mut errors),
-            log_dirs: log_dirs(config, &mut errors),
+            log_dirs: cordonable_log_dirs(config, &mut errors),
             heartbeat_interval: positive_millis(config, "broker.heartbeat.interval.ms", &mut errors),
             session_timeout: positive_millis(config, "broker.session.timeout.ms", &mut errors),
             registration_timeout: positive_millis(
@@ -416,5 +416,13 @@ pub(super) fn log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Ve
     if dirs.is_empty() {
         errors.push(ConfigError::missing(key, "at least one directory must be given"));
     }
+    dirs
+}
+
+/// The log directories, of which the file may cordon some.
+fn cordonable_log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<PathBuf> {
+    let dirs = log_dirs(config, errors);
+    let cordoned = config.given_text(crate::moves::CORDONED).unwrap_or_default();
+    errors.extend(super::cordon::cordoned_among(cordoned, &dirs).err());
     dirs
 }

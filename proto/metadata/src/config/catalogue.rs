@@ -18,6 +18,10 @@ pub enum Scope {
     Node,
     /// Belongs to a topic.
     Topic,
+    /// Belongs to a group.
+    Group,
+    /// Belongs to a subscription of client metrics.
+    ClientMetrics,
 }
 
 /// What Millrace does with a key.
@@ -70,7 +74,7 @@ pub enum Update {
     ClusterWide,
     /// As above, and not in a file.
     OnlyDynamic,
-    /// For a topic.
+    /// For a topic, a group or a subscription.
     Topic,
 }
 
@@ -159,10 +163,7 @@ impl Key {
 
 /// All keys, found by scope and name.
 #[derive(Debug)]
-pub struct Catalogue {
-    of_nodes: BTreeMap<&'static str, Key>,
-    of_topics: BTreeMap<&'static str, Key>,
-}
+pub struct Catalogue([BTreeMap<&'static str, Key>; 4]);
 
 impl Catalogue {
     /// The key of this scope and name.
@@ -171,10 +172,7 @@ impl Catalogue {
     }
 
     const fn of(&self, scope: Scope) -> &BTreeMap<&'static str, Key> {
-        match scope {
-            Scope::Node => &self.of_nodes,
-            Scope::Topic => &self.of_topics,
-        }
+        &self.0[scope as usize]
     }
 
     /// All keys of a scope, by name.
@@ -214,15 +212,10 @@ fn rows(table: &'static str) -> impl Iterator<Item = Vec<&'static str>> {
 }
 
 fn read_tables() -> Catalogue {
-    let (mut of_nodes, mut of_topics) = (BTreeMap::new(), BTreeMap::new());
+    let mut by_scope: [BTreeMap<&'static str, Key>; 4] = Default::default();
     for row in TABLES.into_iter().flat_map(rows).filter(|row| row[0] != "scope") {
         let key = read_key(&row).unwrap_or_else(|| panic!("the tables are part of the build: {row:?}"));
-        let keys = if key.scope == Scope::Node {
-            &mut of_nodes
-        } else {
-            &mut of_topics
-        };
-        keys.insert(key.name, key);
+        by_scope[key.scope as usize].insert(key.name, key);
     }
     for row in rows(STATES) {
         let [state, scope, pattern, actors, harmless, purpose, ref ours @ ..] = row[..] else {
@@ -235,11 +228,7 @@ fn read_tables() -> Catalogue {
             other => panic!("the states are part of the build: {other}"),
         };
         let mut found = false;
-        let keys = if scope == Scope::Node {
-            &mut of_nodes
-        } else {
-            &mut of_topics
-        };
+        let keys = &mut by_scope[scope as usize];
         for key in keys.values_mut().filter(|key| covers(pattern, key.name)) {
             found = true;
             key.state = state;
@@ -252,7 +241,7 @@ fn read_tables() -> Catalogue {
         }
         assert!(found, "a state names keys of the tables: {pattern}");
     }
-    Catalogue { of_nodes, of_topics }
+    Catalogue(by_scope)
 }
 
 fn covers(pattern: &str, name: &str) -> bool {
@@ -265,6 +254,8 @@ fn scope_named(name: &str) -> Option<Scope> {
     match name {
         "broker" => Some(Scope::Node),
         "topic" => Some(Scope::Topic),
+        "group" => Some(Scope::Group),
+        "client-metrics" => Some(Scope::ClientMetrics),
         _ => None,
     }
 }
@@ -303,7 +294,7 @@ fn read_key(row: &[&'static str]) -> Option<Key> {
         "per-broker" => Update::PerBroker,
         "cluster-wide" => Update::ClusterWide,
         "only-dynamic" => Update::OnlyDynamic,
-        "topic" => Update::Topic,
+        "topic" | "group" | "client-metrics" => Update::Topic,
         _ => return None,
     };
     Some(Key {

@@ -18,6 +18,7 @@ use super::sasl::LoginSettings;
 use super::tls::TlsSettings;
 use super::voters::{ControllerAddress, SERVERS, VOTERS, Voter, servers, voters};
 use crate::access::Authorizer;
+use crate::feature::level_named;
 use crate::ids::ControllerId;
 use crate::principal::Principal;
 
@@ -69,6 +70,10 @@ pub struct ControllerSettings {
     pub mutation_window: Duration,
     /// When snapshots are taken.
     pub snapshots: SnapshotSettings,
+    /// How much of the past is kept.
+    pub history: HistorySettings,
+    /// `initial.feature.levels`: with which levels a new cluster begins, where not with the newest.
+    pub initial_levels: Vec<(String, i16)>,
     /// What a topic gets whose creator does not say.
     pub topics: TopicDefaults,
     /// `metrics.listener`.
@@ -91,6 +96,15 @@ pub struct SnapshotSettings {
     pub bytes_between: u64,
     /// `metadata.log.max.snapshot.interval.ms`; `None` is any age.
     pub age_max: Option<Duration>,
+}
+
+/// How much of the past of the metadata is kept.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HistorySettings {
+    /// `metadata.max.retention.bytes`; `None` is any size.
+    pub bytes_max: Option<u64>,
+    /// `metadata.max.retention.ms`; `None` is any age.
+    pub age_max_ms: Option<u64>,
 }
 
 impl ControllerSettings {
@@ -135,13 +149,12 @@ impl ControllerSettings {
                 Duration::from_secs(u64::try_from(seconds).expect("the tables keep it positive"))
             }),
             mutation_window: mutation_window(config),
-            snapshots: SnapshotSettings {
-                bytes_between: u64::try_from(
-                    config.integer("metadata.log.max.record.bytes.between.snapshots"),
-                )
-                .expect("the tables keep it from being negative"),
-                age_max: nonzero(config.millis("metadata.log.max.snapshot.interval.ms")),
+            snapshots: SnapshotSettings::read(config),
+            history: HistorySettings {
+                bytes_max: config.integer("metadata.max.retention.bytes").try_into().ok(),
+                age_max_ms: config.integer("metadata.max.retention.ms").try_into().ok(),
             },
+            initial_levels: initial_levels(config, &mut errors),
             topics: TopicDefaults::read(config, &mut errors),
             metrics: metrics_listener(config, &mut errors),
         };
@@ -155,6 +168,16 @@ impl ControllerSettings {
             Ok(settings)
         } else {
             Err(errors)
+        }
+    }
+}
+
+impl SnapshotSettings {
+    fn read(config: &NodeConfig) -> Self {
+        let bytes = config.integer("metadata.log.max.record.bytes.between.snapshots");
+        Self {
+            bytes_between: u64::try_from(bytes).expect("the tables keep it from being negative"),
+            age_max: nonzero(config.millis("metadata.log.max.snapshot.interval.ms")),
         }
     }
 }
@@ -215,6 +238,32 @@ fn own_voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<Voter> 
         errors.push(ConfigError::conflict(VOTERS, given, allowed));
     }
     voters
+}
+
+fn initial_levels(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<(String, i16)> {
+    const KEY: &str = "initial.feature.levels";
+    let mut levels: Vec<(String, i16)> = Vec::new();
+    for item in config.list(KEY) {
+        let read = match item.split_once('=').map(|(name, level)| (name.trim(), level)) {
+            None => {
+                Err("a list of FEATURE=LEVEL, such as metadata.version=4.1,millrace.version=0".to_owned())
+            }
+            Some((name, _)) if levels.iter().any(|(given, _)| given == name) => {
+                Err(format!("{name} once only"))
+            }
+            Some((name, level)) => level_named(name, level).map(|level| (name.to_owned(), level)),
+        };
+        match read {
+            Ok(level) => levels.push(level),
+            Err(allowed) => errors.push(ConfigError::new(
+                KEY,
+                config.given_text(KEY),
+                Problem::OutOfRange,
+                allowed,
+            )),
+        }
+    }
+    levels
 }
 
 fn mutation_window(config: &NodeConfig) -> Duration {

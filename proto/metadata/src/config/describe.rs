@@ -94,6 +94,10 @@ pub enum Source {
     Static,
     /// The default.
     Default,
+    /// An override of the subscription of client metrics.
+    ClientMetrics,
+    /// An override of the group.
+    Group,
 }
 
 impl Source {
@@ -105,6 +109,8 @@ impl Source {
             Self::Cluster => 3,
             Self::Static => 4,
             Self::Default => 5,
+            Self::ClientMetrics => 7,
+            Self::Group => 8,
         }
     }
 }

@@ -4,7 +4,6 @@ use super::by_address::{self, connections_by_address};
 use super::catalogue::{Key, Scope, State, Update, catalogue};
 use super::error::{ConfigError, Problem};
 use super::node::{is_of_listeners, of_one_listener, of_one_mechanism, promises_nothing, refused_protection};
-use crate::moves;
 use crate::record::ConfigResource;
 
 /// Keys that Kafka takes up at run time and that are only read at the start here.
@@ -62,10 +61,18 @@ pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> R
     if key.update == Update::PerBroker && *resource == ConfigResource::ClusterDefault {
         return refused("it can be set for one broker at a time only");
     }
-    if name == moves::CORDONED && text.trim() == moves::ALL {
-        return Ok(());
-    }
     value_is_right(key, text)
+}
+
+/// Whether the value of an override is never shown: its key says so, or no catalogue knows it (R4.17).
+pub fn is_secret(resource: &ConfigResource, name: &str) -> bool {
+    let scope = match resource {
+        ConfigResource::Topic(_) => Scope::Topic,
+        ConfigResource::Broker(_) | ConfigResource::ClusterDefault => Scope::Node,
+        ConfigResource::Group(_) => Scope::Group,
+        ConfigResource::ClientMetrics(_) => Scope::ClientMetrics,
+    };
+    catalogue().find(scope, name).is_none_or(|key| key.sensitive)
 }
 
 fn value_is_right(key: &Key, text: &str) -> Result<(), ConfigError> {

@@ -13,10 +13,12 @@ mod catalogue;
 mod cleaner;
 mod client;
 mod controller;
+mod cordon;
 mod decimal;
 mod describe;
 mod dynamic;
 mod error;
+mod group;
 mod initial;
 mod jaas;
 mod listeners;
@@ -43,14 +45,19 @@ pub use catalogue::{
 };
 pub use cleaner::CleanerSettings;
 pub use client::ClientSettings;
-pub use controller::{ControllerSettings, ElectionTimeout, SnapshotSettings};
+pub use controller::{ControllerSettings, ElectionTimeout, HistorySettings, SnapshotSettings};
+pub use cordon::cordoned_among;
 pub use decimal::Decimal;
 pub use describe::{
     Effective, Layer, Layers, Source, Synonym, broker_value, describe_broker, describe_cluster_default,
     describe_topic, listener_value,
 };
-pub use dynamic::validate_override;
+pub use dynamic::{is_secret, validate_override};
 pub use error::{ConfigError, Problem, Warning};
+pub use group::{
+    SubscriptionRefusal, describe_group, describe_subscription, match_patterns, validate_group,
+    validate_subscription,
+};
 pub use initial::{InitialCredential, InitialSecret};
 pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, Endpoint};
 pub use metrics_listener::MetricsListener;

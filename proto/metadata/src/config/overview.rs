@@ -35,6 +35,12 @@ pub fn overview() -> String {
         protections(&mut page, whose, &keys);
         without_effect(&mut page, whose, &keys);
     }
+    for (scope, whose) in [
+        (Scope::Group, "groups"),
+        (Scope::ClientMetrics, "subscriptions of client metrics"),
+    ] {
+        without_effect(&mut page, whose, &catalogue().keys(scope).collect::<Vec<_>>());
+    }
     page
 }
 

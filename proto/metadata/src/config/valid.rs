@@ -42,6 +42,8 @@ pub enum Valid {
     Filled,
     /// `*`, or `partition:broker` pairs.
     Replicas,
+    /// `earliest`, `latest`, or `by_duration:` and a span of time as in ISO 8601.
+    OffsetReset,
 }
 
 /// How words are compared.
@@ -58,6 +60,9 @@ impl Valid {
     pub(super) fn read(notation: &'static str, value_type: ValueType) -> Option<Self> {
         if notation.starts_with("[partitionId]") {
             return Some(Self::Replicas);
+        }
+        if notation.contains("by_duration:") {
+            return Some(Self::OffsetReset);
         }
         if let Some((range, rest)) = notation.strip_prefix('[').and_then(|rest| rest.split_once(']'))
             && range.contains("...")
@@ -138,6 +143,10 @@ impl Valid {
                         .iter()
                         .all(|item| !item.is_empty() && (words.is_empty() || words.contains(&item.as_str())))
             }
+            (Self::OffsetReset, Value::Text(text)) => {
+                ["earliest", "latest"].contains(&text.as_str())
+                    || text.strip_prefix("by_duration:").is_some_and(is_span)
+            }
             (Self::Filled, Value::Text(text)) => !text.is_empty(),
             (Self::Replicas, Value::List(items)) => {
                 items.is_empty() || *items == ["*"] || items.iter().all(|item| is_replica(item))
@@ -182,6 +191,7 @@ impl Valid {
                 };
                 format!("{many}{of}, without empty entries")
             }
+            Self::OffsetReset => "earliest, latest, or a span such as by_duration:PT1H".to_owned(),
             Self::Filled => "a text that is not empty".to_owned(),
             Self::Replicas => "* or a list of partition:broker".to_owned(),
         }
@@ -192,4 +202,47 @@ fn is_replica(item: &str) -> bool {
     let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     item.split_once(':')
         .is_some_and(|(partition, broker)| digits(partition) && digits(broker))
+}
+
+/// `PnDTnHnMn.nS`, of which any part but not all may be missing.
+fn is_span(text: &str) -> bool {
+    let is_of = |text: &str, units: &str| {
+        let mut units = units.chars();
+        let mut parts = text.split_inclusive(|letter: char| letter.is_ascii_alphabetic());
+        parts.all(|part| {
+            let number = units.find_map(|unit| part.strip_suffix(unit));
+            let digits = number.map(|it| {
+                if part.ends_with('S') {
+                    it.replacen('.', "", 1)
+                } else {
+                    it.to_owned()
+                }
+            });
+            digits.is_some_and(|it| !it.is_empty() && it.bytes().all(|byte| byte.is_ascii_digit()))
+        })
+    };
+    let text = text.to_ascii_uppercase();
+    text.strip_prefix('P')
+        .is_some_and(|rest| match rest.split_once('T') {
+            Some((days, time)) => is_of(days, "D") && !time.is_empty() && is_of(time, "HMS"),
+            None => !rest.is_empty() && is_of(rest, "D"),
+        })
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::is_span;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_span_has_its_units_in_order(days in "([0-9]{1,3}D)?", hours in "[0-9]{1,2}H", seconds in "[0-9](\\.[0-9])?S", any in ".*") {
+            let spans = [format!("P{days}T{hours}{seconds}"), format!("P{days}T{seconds}{hours}"), format!("P{days}T"), format!("P{hours}"), format!("P-{any}")];
+            prop_assert_eq!(spans.map(|span| is_span(&span)), [true, false, false, false, false]);
+        }
+    }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::Contradiction;
 use super::touched::Touched;
-use crate::ids::{BrokerEpoch, BrokerId, IncarnationId};
+use crate::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId};
 use crate::image::{Broker, Image};
 use crate::record::{BrokerRegistered, BrokerRegistrationChanged};
 
@@ -58,11 +58,27 @@ impl Image {
             features: it.features.clone(),
             rack: it.rack.clone(),
             directories: it.directories.clone(),
+            cordoned: (self.brokers.get(&it.broker)).map_or_else(Vec::new, |held| held.cordoned.clone()),
             fenced: it.fenced,
             in_controlled_shutdown: it.in_controlled_shutdown,
         };
         self.brokers.insert(it.broker, Arc::new(broker));
         touched.brokers.insert(it.broker);
+        Ok(())
+    }
+
+    pub(super) fn directories_cordoned(
+        &mut self,
+        id: BrokerId,
+        directories: &[DirectoryId],
+        touched: &mut Touched,
+    ) -> Result<(), Contradiction> {
+        let broker = self
+            .brokers
+            .get_mut(&id)
+            .ok_or(Contradiction::UnknownBroker(id))?;
+        Arc::make_mut(broker).cordoned = directories.to_vec();
+        touched.brokers.insert(id);
         Ok(())
     }
 

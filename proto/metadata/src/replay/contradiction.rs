@@ -84,11 +84,17 @@ pub enum Contradiction {
         given: ProducerId,
     },
     /// A feature level that this build cannot run with (R4.89).
-    #[error("feature {name} at level {level} is not supported here")]
+    #[error("feature {name} at level {level} is not supported here, where {}; {}", runs(.name), crate::codec::NEWER_RELEASE)]
     UnsupportedFeature {
         /// The feature.
         name: String,
         /// Its level.
         level: i16,
     },
+}
+
+fn runs(name: &str) -> String {
+    crate::feature::range(name).map_or("it is not known".to_owned(), |levels| {
+        format!("it goes from {} to {}", levels.min, levels.max)
+    })
 }

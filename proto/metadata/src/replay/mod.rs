@@ -147,6 +147,9 @@ impl Image {
                 touched.brokers.insert(*broker);
                 Ok(())
             }
+            Record::DirectoriesCordoned { broker, directories } => {
+                self.directories_cordoned(*broker, directories, touched)
+            }
             Record::TopicCreated { topic, name } => self.topic_created(*topic, name, touched),
             Record::TopicDeleted { topic } => self.topic_deleted(*topic, touched),
             Record::PartitionCreated(it) => self.partition_created(it, touched),

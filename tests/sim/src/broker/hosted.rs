@@ -4,6 +4,7 @@ use broker_core::fetcher::LocalLog;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart, Offset};
 use broker_core::replica::{Replica, Role};
 use metadata::ids::LeaderEpoch;
+use metadata::image::{LogReach, LogReport};
 use partition_log::{FirstBatch, Log, LogFault, ReadError, TopicPartition};
 use wire::batch::{Batch, Batches};
 
@@ -34,7 +35,27 @@ pub(super) fn to_core(offset: partition_log::Offset) -> Offset {
     Offset(offset.0)
 }
 
+/// Where a log ends.
+#[must_use]
+pub fn reach(log: &Log) -> LogReach {
+    let end = log.log_end().0;
+    let last_epoch = log.view().epochs().epoch_at(partition_log::Offset(end - 1));
+    LogReach {
+        last_epoch: last_epoch.map(|epoch| LeaderEpoch(epoch.0)),
+        end,
+    }
+}
+
 impl Hosted {
+    /// What an unclean election wants to know of it.
+    pub fn report(&self) -> LogReport {
+        LogReport {
+            leader_epoch: self.replica.view().leader_epoch,
+            reach: reach(&self.log),
+            committed_end: self.log.bounds().high_watermark.0,
+        }
+    }
+
     /// The log as fetchers know it.
     pub fn local(&self) -> LocalLog {
         let bounds = self.log.bounds();

@@ -1,6 +1,7 @@
 //! The broker's life: carries out what [`broker_core::lifecycle`] wants.
 
 use broker_core::lifecycle::{Cause, CleanStop, Effect, Event, Fencing, HeartbeatAnswer, Refusal, Wish};
+use broker_core::log_reports;
 use controller_core::command::{Heartbeat, RegisterBroker};
 use controller_core::refusal::Refusal as ControllerRefusal;
 use metadata::ids::{BrokerEpoch, ControllerId, IncarnationId};
@@ -40,7 +41,13 @@ impl Broker {
                 self.say(word, out);
             }
             Effect::Heartbeat(heartbeat) => {
+                let wanted = log_reports::wanted(&self.applied, self.config.me)
+                    .filter(|_| heartbeat.wish != Wish::StayFenced);
                 let word = Word::Heartbeat(Heartbeat {
+                    logs: wanted
+                        .filter_map(|id| Some((id, self.hosted.get(&id)?.report())))
+                        .collect(),
+                    cordoned_directories: None,
                     broker: self.config.me,
                     epoch: heartbeat.epoch,
                     applied_end: heartbeat.applied_end,
@@ -105,7 +112,7 @@ impl Broker {
                 port,
                 security: SecurityProtocol::Plaintext,
             }],
-            features: metadata::feature::served(),
+            features: self.config.levels.clone(),
             rack: None,
             directories: self.dirs.ids(),
             previous_epoch: found.as_ref().map(|stop| stop.epoch),
@@ -263,6 +270,12 @@ impl Broker {
                     Refusal::StaleBrokerEpoch
                 }
                 ControllerRefusal::DuplicateBrokerRegistration { .. } => Refusal::DuplicateRegistration,
+                // A level was finalised while a process of the older release was on its way.
+                ControllerRefusal::UnsupportedVersion { .. }
+                    if self.config.levels != metadata::feature::served() =>
+                {
+                    Refusal::Final(refusal.to_string())
+                }
                 ControllerRefusal::InconsistentClusterId { .. }
                 | ControllerRefusal::InvalidRegistration { .. }
                 | ControllerRefusal::UnsupportedVersion { .. } => {

@@ -55,8 +55,17 @@ impl Broker {
                         below,
                         lanes,
                     }));
+                    let oldest = self
+                        .lanes
+                        .iter()
+                        .min_by_key(|image| image.next_offset)
+                        .expect("there are lanes");
+                    let before = std::mem::replace(&mut self.applied, Arc::clone(oldest));
                     self.live(at, lifecycle::Event::Applied(below), out);
                     self.tell_of_leadership(at);
+                    if broker_core::log_reports::is_news(&before, &self.applied, self.config.me) {
+                        self.live(at, lifecycle::Event::News, out);
+                    }
                     if lifecycle::other_leaves(&self.lanes[0], self.config.me) {
                         self.live(at, lifecycle::Event::OtherLeaves, out);
                     }

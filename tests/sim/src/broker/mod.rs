@@ -23,6 +23,8 @@ mod transactions;
 mod turns;
 mod waits;
 
+pub use self::hosted::reach;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
@@ -66,6 +68,8 @@ pub const CLUSTER: &str = "sim-cluster";
 pub struct Config {
     /// Its id.
     pub me: BrokerId,
+    /// What its release runs.
+    pub levels: metadata::feature::Ranges,
     /// The controllers that it knows.
     pub controllers: Vec<ControllerId>,
     /// `replica.lag.time.max.ms`.
@@ -138,6 +142,8 @@ pub struct Broker {
     follower: Follower,
     /// The image that each lane has carried out.
     lanes: Vec<Arc<Image>>,
+    /// The last one that all of them had.
+    applied: Arc<Image>,
     /// When each lane is free to take in the next.
     lanes_free_at: Vec<Duration>,
     hosted: BTreeMap<PartitionId, Hosted>,
@@ -194,13 +200,8 @@ impl Broker {
         now: Duration,
         mut chance: Chance,
     ) -> Result<Self, LogDirError> {
-        let owner = DirOwner {
-            cluster_id: CLUSTER.to_owned(),
-            node_id: config.me.0,
-        };
-        let dirs = Dirs::open(disks, chance.bits(), &owner)?;
+        let dirs = Dirs::open(disks, chance.bits(), &owner(config.me))?;
         let lanes = NonZeroUsize::new(2).expect("two is not zero");
-        let start = Moment::START;
         let mut later = Agenda::default();
         later.put(now + config.checkpoint_interval, Later::Checkpoint);
         if config.cleaner.is_some() {
@@ -211,9 +212,8 @@ impl Broker {
             broker: config.me,
             boot,
         };
-        let groups = config.groups.clone();
         Ok(Self {
-            groups: groups.map(|groups| Groups::new(groups, &format!("{incarnation:?}"))),
+            groups: (config.groups.clone()).map(|it| Groups::new(it, &format!("{incarnation:?}"))),
             incarnation,
             id,
             started: now,
@@ -221,11 +221,17 @@ impl Broker {
             failed: Vec::new(),
             full: BTreeSet::new(),
             told_full: BTreeSet::new(),
-            lifecycle: Lifecycle::new(config.timing, start),
+            lifecycle: Lifecycle::new(config.timing, Moment::START),
             last_epoch: None,
-            follower: Follower::new(Some(CLUSTER.to_owned()), lanes, config.idle_interval, start)
-                .of_process(config.me, id),
+            follower: Follower::new(
+                Some(CLUSTER.to_owned()),
+                lanes,
+                config.idle_interval,
+                Moment::START,
+            )
+            .of_process(config.me, id),
             lanes: vec![Arc::default(); lanes.get()],
+            applied: Arc::default(),
             lanes_free_at: vec![now; lanes.get()],
             hosted: BTreeMap::new(),
             owners: Names::default(),
@@ -342,5 +348,12 @@ impl Broker {
 
     fn wall(at: At) -> WallMs {
         WallMs(at.wall_ms)
+    }
+}
+
+fn owner(me: BrokerId) -> DirOwner {
+    DirOwner {
+        cluster_id: CLUSTER.to_owned(),
+        node_id: me.0,
     }
 }

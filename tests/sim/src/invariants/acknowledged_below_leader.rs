@@ -24,6 +24,10 @@ impl Invariant for AcknowledgedBelowLeader {
         "disks.md, what an acknowledgement promises"
     }
 
+    fn is_given_up_uncleanly(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, fact: &Fact) -> Result<(), String> {
         match fact {
             Fact::Acknowledged {

@@ -21,6 +21,10 @@ impl Invariant for CommittedPrefixAgrees {
         "F-34, F-25"
     }
 
+    fn is_given_up_uncleanly(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, fact: &Fact) -> Result<(), String> {
         let Fact::Below {
             by,

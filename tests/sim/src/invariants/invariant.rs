@@ -10,6 +10,11 @@ pub trait Invariant {
     /// Where it is promised.
     fn source(&self) -> &'static str;
 
+    /// Whether an operator gives it up by allowing an unclean election.
+    fn is_given_up_uncleanly(&self) -> bool {
+        false
+    }
+
     /// Takes in a fact.
     ///
     /// # Errors

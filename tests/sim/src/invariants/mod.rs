@@ -5,9 +5,11 @@ mod active_knows_the_log;
 mod answers_in_order;
 mod applied_by_every_lane;
 mod atomic_across_partitions;
+mod best_log_elected;
 mod committed_is_readable;
 mod committed_prefix_agrees;
 mod epochs_never_back;
+mod everybody_can_read;
 mod fenced_not_in_sync;
 mod full_is_not_broken;
 mod granted_is_committed;
@@ -69,5 +71,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<newest_is_kept::NewestIsKept>::default(),
         Box::<no_aborted_read::NoAbortedRead>::default(),
         Box::<atomic_across_partitions::AtomicAcrossPartitions>::default(),
+        Box::<everybody_can_read::EverybodyCanRead>::default(),
+        Box::<best_log_elected::BestLogElected>::default(),
     ]
 }

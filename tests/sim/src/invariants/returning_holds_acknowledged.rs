@@ -26,6 +26,10 @@ impl Invariant for ReturningHoldsAcknowledged {
         "R1.6, R3.30"
     }
 
+    fn is_given_up_uncleanly(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, fact: &Fact) -> Result<(), String> {
         match fact {
             Fact::Acknowledged { partition, end, .. } => {

@@ -31,6 +31,9 @@ const LAST_READER: oracle::Reader = oracle::Reader(9999);
 /// Of a compacted partition records may be missing; which ones, "the newest value of each key is kept" judges.
 const OF_WHAT_IS_MISSING: [Class; 4] = [Class::Gap, Class::Hole, Class::Skipped, Class::TornBatch];
 
+/// An unclean election loses records, and gives their offsets to others.
+const OF_WHAT_IS_GIVEN_UP: [Class; 3] = [Class::Lost, Class::Moved, Class::AcknowledgedOutOfOrder];
+
 impl World {
     pub(super) fn heal(&mut self) {
         self.healed = true;
@@ -250,6 +253,15 @@ impl World {
         for fact in kept.collect::<Vec<_>>() {
             self.judge(&fact);
         }
+        if !self.gave_up.is_empty()
+            && let Some(partition) = self.diverged(&self.newest)
+        {
+            self.broken("replicas agree after unclean elections", partition);
+        }
+        self.ask_the_oracle();
+    }
+
+    fn ask_the_oracle(&mut self) {
         let [verdict, of_deleted, mut of_compacted] = self.histories().map(|history| oracle::check(&history));
         of_compacted
             .anomalies
@@ -261,6 +273,7 @@ impl World {
             .chain(&of_deleted.anomalies)
             .chain(&of_compacted.anomalies)
             .filter(|anomaly| anomaly.class != Class::ProvesNothing)
+            .filter(|anomaly| self.gave_up.is_empty() || !OF_WHAT_IS_GIVEN_UP.contains(&anomaly.class))
             .map(|anomaly| format!("{:?} × {}: {}", anomaly.class, anomaly.count, anomaly.witness))
             .collect();
         if !anomalies.is_empty() {

@@ -68,14 +68,7 @@ impl World {
                 (!links.is_empty()).then(|| format!("{} for {:?}: {links:?}", fault.kind.name(), fault.lasts))
             }
             FaultKind::HandOver => self.hand_over(),
-            FaultKind::RestartInPlace => {
-                let leader = self.quorum.leader()?;
-                let told = self.quorum.restart_in_place(leader, self.now);
-                self.tell_controllers(told);
-                Some(format!(
-                    "the quorum core of controller {leader} is rebuilt in place"
-                ))
-            }
+            FaultKind::RestartInPlace => self.restart_in_place(),
             FaultKind::RefuseProposals => {
                 self.refuse_until = self.now + fault.lasts.min(Duration::from_secs(2));
                 Some("proposals are refused".to_owned())
@@ -105,6 +98,8 @@ impl World {
             FaultKind::StopAll => Some(self.stop_all(fault)),
             FaultKind::Reassign => self.reassign(fault.dice, |_| true),
             FaultKind::CleanerCrash => self.rest_cleaner(broker),
+            FaultKind::Upgrade => Some(self.upgrade(fault)),
+            FaultKind::LoseInSync => self.lose_in_sync(fault),
         }
     }
 
@@ -115,6 +110,15 @@ impl World {
                 .put(self.now + Duration::from_secs(3) * turn, Happening::Stop(id));
         }
         "all brokers are rolled".to_owned()
+    }
+
+    fn restart_in_place(&mut self) -> Option<String> {
+        let leader = self.quorum.leader()?;
+        let told = self.quorum.restart_in_place(leader, self.now);
+        self.tell_controllers(told);
+        Some(format!(
+            "the quorum core of controller {leader} is rebuilt in place"
+        ))
     }
 
     fn hand_over(&mut self) -> Option<String> {
@@ -267,7 +271,7 @@ impl World {
         true
     }
 
-    fn kill(&mut self, node: NodeId, lasts: Duration) -> bool {
+    pub(super) fn kill(&mut self, node: NodeId, lasts: Duration) -> bool {
         let NodeId::Broker(id) = node else {
             return self.crash(node, lasts);
         };
@@ -465,6 +469,11 @@ impl World {
     pub(super) fn notice(&mut self, fact: &Fact) {
         match fact {
             Fact::Committed { image, .. } => self.notice_image(image),
+            Fact::ElectedUncleanly(survey) => {
+                if let Some(last_known) = self.gave_up.get(&survey.id).copied() {
+                    self.notice_election(survey, last_known);
+                }
+            }
             Fact::Appended { .. } => self.appended_at = self.now,
             Fact::Keyed { partition, .. } => {
                 self.compacted.insert(*partition);
@@ -493,6 +502,8 @@ impl World {
         }
         let before = std::mem::replace(&mut self.newest, Arc::clone(image));
         self.tally_tainted(image);
+        self.notice_levels(&before, image);
+        self.notice_unclean(&before, image);
         if before
             .topics
             .keys()

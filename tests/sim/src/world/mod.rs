@@ -7,11 +7,14 @@ mod configuring;
 mod disks;
 mod ending;
 mod faulting;
+mod losing;
 mod outputs;
 mod reassigning;
 mod rot;
+mod steps;
 mod stopping;
 mod transacting;
+mod upgrading;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -66,6 +69,8 @@ enum Happening {
     MendClients,
     /// An operator deletes a topic, for its disk is full.
     MakeRoom(Fault),
+    Upgrading(steps::Upgrading),
+    Losing(steps::Losing),
     Heal,
     Look,
 }
@@ -150,6 +155,10 @@ pub struct World {
     offsets_by: BTreeMap<String, BrokerId>,
     /// Partitions of which a record with a key was committed to a compacted log.
     compacted: BTreeSet<PartitionId>,
+    /// Whether the operator has given a broker the newer release.
+    newer: BTreeMap<i32, bool>,
+    /// The last known leaders of the partitions that had an unclean election, in a run that allows them.
+    gave_up: BTreeMap<PartitionId, Option<BrokerId>>,
     /// The newest committed image.
     newest: Arc<Image>,
     healed: bool,
@@ -202,6 +211,8 @@ impl World {
             topics_created: BTreeSet::new(),
             offsets_by: BTreeMap::new(),
             compacted: BTreeSet::new(),
+            newer: BTreeMap::new(),
+            gave_up: BTreeMap::new(),
             newest: Arc::default(),
             healed: false,
             done: false,
@@ -400,6 +411,8 @@ impl World {
             Happening::CutClients => self.cut_clients(),
             Happening::MendClients => self.mend_clients(),
             Happening::MakeRoom(fault) => self.make_room(fault),
+            Happening::Upgrading(step) => self.go_on_upgrading(step),
+            Happening::Losing(step) => self.go_on_losing(step),
             Happening::Heal => self.heal(),
             Happening::Look => self.look(),
         }
@@ -526,7 +539,7 @@ impl World {
     }
 
     fn start_broker(&mut self, id: i32) {
-        let config = setup::broker_config(&self.plan, id);
+        let config = setup::broker_config(&self.plan, id, self.release_of(id));
         let disks = self.disks[&id].clone();
         let now = self.now;
         let Some(slot) = self.brokers.get_mut(&id) else {

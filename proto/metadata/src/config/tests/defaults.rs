@@ -25,10 +25,11 @@ const OURS: [(&str, &str); 3] = [
 fn every_default_is_that_of_the_facts() {
     let mut differing = Vec::new();
     for row in facts() {
-        let scope = if row[0] == "broker" {
-            Scope::Node
-        } else {
-            Scope::Topic
+        let scope = match row[0] {
+            "broker" => Scope::Node,
+            "topic" => Scope::Topic,
+            "group" => Scope::Group,
+            _ => Scope::ClientMetrics,
         };
         let key = catalogue().find(scope, row[1]).unwrap();
         let held = match &key.default {
@@ -52,19 +53,21 @@ fn every_key_of_the_facts_is_known_and_none_is_lost() {
     let rows = facts();
     assert_eq!(
         rows.len(),
-        420,
-        "the facts of Kafka 4.4: 382 keys of a node, 38 of a topic"
+        450,
+        "the facts of Kafka 4.4: 382 keys of a node, 38 of a topic, 30 of groups and client metrics"
     );
     let of_millrace = [
         "allow.everyone.if.no.acl.found",
         "broker.session.disconnect.grace.ms",
         "cluster.id",
         "controller.listener.trusted.network",
+        "initial.feature.levels",
         "initial.scram.credentials",
         "metrics.listener",
         "super.users",
     ];
-    let known = catalogue().keys(Scope::Node).count() + catalogue().keys(Scope::Topic).count();
+    let scopes = [Scope::Node, Scope::Topic, Scope::Group, Scope::ClientMetrics];
+    let known: usize = scopes.map(|scope| catalogue().keys(scope).count()).iter().sum();
     assert_eq!(known, rows.len() + of_millrace.len());
 }
 

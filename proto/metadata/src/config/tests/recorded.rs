@@ -138,6 +138,7 @@ fn a_topic_a_broker_and_the_default_of_all_are_described_as_recorded() {
         "broker.session.disconnect.grace.ms",
         "cluster.id",
         "controller.listener.trusted.network",
+        "initial.feature.levels",
         "initial.scram.credentials",
         "metrics.listener",
         // Defaults of ours.

@@ -1,12 +1,12 @@
 //! `millrace partition balance`.
 
-use clap::{Args, Subcommand};
+use clap::Args;
 use wire::messages::ElectLeadersRequest;
 
-use super::options::Bootstrap;
 use crate::cluster::ask::CHANGE_TIMEOUT_MS;
 use crate::cluster::client::Client;
 use crate::cluster::refusal::refuse;
+use crate::commands::options::Bootstrap;
 use crate::moves::mover::{Mover, Pace, in_rounds};
 use crate::moves::picture::Picture;
 use crate::moves::plan::{self, Targets};
@@ -14,15 +14,6 @@ use crate::moves::proposal;
 use crate::outcome::Failure;
 use crate::terminal::table::counted;
 use crate::terminal::{Style, say, say_json, tell};
-
-/// What to do with partitions.
-#[derive(Debug, Subcommand)]
-pub enum PartitionCommand {
-    /// Propose moves that even out what the brokers hold and lead.
-    ///
-    /// If --execute is interrupted, the moves in progress go on, and the same command does the rest.
-    Balance(BalanceArgs),
-}
 
 /// Options of `balance`.
 #[derive(Debug, Args)]
@@ -36,11 +27,11 @@ pub struct BalanceArgs {
     execute: bool,
 }
 
-/// Carries out a command on partitions.
+/// Proposes moves, and makes them if it is told to.
 ///
 /// # Errors
 /// When the cluster refuses or does not answer.
-pub async fn run(PartitionCommand::Balance(args): &PartitionCommand, style: Style) -> Result<(), Failure> {
+pub async fn run(args: &BalanceArgs, style: Style) -> Result<(), Failure> {
     let access = args.bootstrap.access()?;
     let before = Picture::take(&mut Client::connect(&access).await?).await?;
     for (id, _) in before.brokers.iter().filter(|(_, holder)| !holder.is_open) {

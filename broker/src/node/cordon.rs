@@ -1,0 +1,34 @@
+//! Which log directories of this broker get no new replicas (R3.83).
+
+use metadata::config::cordoned_among;
+use metadata::ids::DirectoryId;
+use metadata::image::Image;
+use metadata::moves::CORDONED;
+use metadata::record::ConfigResource;
+
+use super::Node;
+use crate::storage::dirs::DirIndex;
+
+impl Node {
+    /// By its override in an image, else by its file. A name that is not among `log.dirs` any more cordons nothing.
+    pub fn cordoned(&self, image: &Image) -> Vec<DirIndex> {
+        let given = image
+            .config(&ConfigResource::Broker(self.id), CORDONED)
+            .or(self.config.given_text(CORDONED));
+        let names = given.unwrap_or_default().split(',');
+        let places = names.filter_map(|name| cordoned_among(name, &self.settings.log_dirs).ok());
+        let mut dirs: Vec<DirIndex> = places.flatten().map(DirIndex).collect();
+        dirs.sort_unstable();
+        dirs.dedup();
+        dirs
+    }
+
+    /// Those that the controller must be told of. It reads a `*` in the override itself.
+    pub fn cordoned_untold(&self, image: &Image) -> Vec<DirectoryId> {
+        let dirs = self
+            .cordoned(image)
+            .into_iter()
+            .filter(|_| !image.is_cordoned_at_run_time(self.id));
+        dirs.map(|dir| self.dirs.id(dir)).collect()
+    }
+}

@@ -1,0 +1,73 @@
+//! What scripts say about elections, and about the logs that unclean ones weigh.
+
+use std::time::Duration;
+
+use controller_core::command::{Command, ElectLeaders, ElectionKind};
+use controller_core::driver::event::TICK_INTERVAL_MS;
+use controller_core::refusal::PartitionName;
+use metadata::ids::{BrokerId, LeaderEpoch};
+use metadata::image::LogReach;
+
+use super::{Line, Player};
+
+impl Player {
+    /// `preferred` or `unclean`, then partitions; none is all of them.
+    pub(super) fn elect(&mut self, line: &Line<'_>) -> Option<String> {
+        let kind = match line.words[0] {
+            "preferred" => ElectionKind::Preferred,
+            "unclean" => ElectionKind::Unclean,
+            other => panic!("no such election: {other}"),
+        };
+        let named = line.words[1..].iter().map(|text| name(text));
+        let named: Vec<(String, i32)> = named.map(|it| (it.0, it.1)).collect();
+        self.ask(Command::ElectLeaders(ElectLeaders {
+            kind,
+            partitions: (!named.is_empty()).then_some(named),
+            timeout_ms: 10_000,
+        }))
+    }
+
+    pub(super) fn preview(&mut self, line: &Line<'_>) -> Option<String> {
+        self.ask(Command::PreviewElection(name(line.words[0])))
+    }
+
+    /// `log BROKER PARTITION end=N [epoch=N] [committed=N]`: what its heartbeats say from now on.
+    pub(super) fn log(&mut self, line: &Line<'_>) -> Option<String> {
+        let number = |key: &str| line.pairs.get(key).map(|it| it.parse::<i32>().unwrap());
+        let reach = LogReach {
+            last_epoch: number("epoch").map(LeaderEpoch),
+            end: number("end").unwrap().into(),
+        };
+        let id = self.partition_id(line.words[1]);
+        let logs = &mut self.world.processes.get_mut(&line.broker()).unwrap().logs;
+        logs.insert(id, (reach, number("committed").unwrap_or(0).into()));
+        None
+    }
+
+    /// `reports BROKER…`: they send a heartbeat, and a tick passes.
+    pub(super) fn reports(&mut self, line: &Line<'_>) -> Option<String> {
+        for id in &line.words {
+            self.world
+                .beat(self.world.heartbeat(BrokerId(id.parse().unwrap())))
+                .unwrap();
+        }
+        self.world.pass(Duration::from_millis(TICK_INTERVAL_MS));
+        self.elections_answered()
+    }
+
+    /// The answers that waited for reports.
+    pub(super) fn elections_answered(&mut self) -> Option<String> {
+        use controller_core::command::Reply::{LeadersElected, Surveyed};
+        let replies = self
+            .world
+            .replies
+            .extract_if(.., |_, it| matches!(it, Ok(LeadersElected(_) | Surveyed(_))));
+        let told: Vec<String> = replies.filter_map(|(_, reply)| super::answer(&reply)).collect();
+        (!told.is_empty()).then(|| told.join("\n    "))
+    }
+}
+
+fn name(text: &str) -> PartitionName {
+    let (topic, index) = text.rsplit_once('-').expect("topic-partition");
+    PartitionName(topic.to_owned(), index.parse().unwrap())
+}

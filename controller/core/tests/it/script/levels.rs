@@ -1,0 +1,68 @@
+//! What scripts say about feature levels.
+
+use controller_core::command::{Command, FeatureUpdate, UpdateFeatures, UpgradeType};
+use metadata::feature::{self, Ranges};
+use metadata::ids::ControllerId;
+use metadata::record::{LevelRange, Record};
+
+use super::{Line, Player};
+
+impl Player {
+    /// `finalise upgrade|downgrade|unsafe|odd NAME=LEVEL…`, with `dry-run`, `older-controller` or `silent-controller` where it is
+    /// so. Operators read a refusal, so it is told whole.
+    pub(super) fn finalise(&mut self, line: &Line<'_>) -> Option<String> {
+        let kind = match line.words[0] {
+            "upgrade" => Some(UpgradeType::Upgrade),
+            "downgrade" => Some(UpgradeType::SafeDowngrade),
+            "unsafe" => Some(UpgradeType::UnsafeDowngrade),
+            _ => None,
+        };
+        let updates = line.pairs.iter().map(|(name, level)| FeatureUpdate {
+            name: (*name).to_owned(),
+            level: level.parse().unwrap(),
+            kind,
+        });
+        let other = match line.says("older-controller") {
+            true => Some(feature::first_release()),
+            false => Some(feature::served()).filter(|_| !line.says("silent-controller")),
+        };
+        let asked = self.world.ask(Command::UpdateFeatures(UpdateFeatures {
+            updates: updates.collect(),
+            validate_only: line.says("dry-run"),
+            controllers: [
+                (ControllerId(101), Some(feature::served())),
+                (ControllerId(102), other),
+            ]
+            .into(),
+        }));
+        self.world.replies.clear();
+        Some(asked.map_or_else(|refusal| format!("refused: {refusal}"), |_| "done".to_owned()))
+    }
+}
+
+/// What a release runs that knows `metadata.version` up to a level, and no feature that came after the first one.
+pub fn older_release(highest: i16) -> Ranges {
+    let mut ranges = feature::first_release();
+    for (_, range) in ranges
+        .iter_mut()
+        .filter(|(name, _)| name == feature::METADATA_VERSION)
+    {
+        *range = LevelRange {
+            max: highest,
+            ..*range
+        };
+    }
+    ranges
+}
+
+/// A record, if it is one about these.
+pub fn record(record: &Record) -> Option<String> {
+    match record {
+        Record::FeatureLevelSet { name, level } => Some(format!("FeatureLevelSet {name}={level}")),
+        Record::DirectoriesCordoned { broker, directories } => {
+            let names: Vec<String> = directories.iter().map(super::directory).collect();
+            Some(format!("DirectoriesCordoned {broker} ({})", names.join(",")))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,193 @@
+//! A point in the history of the metadata, and the state there.
+
+use std::fmt;
+
+use metadata::history::Step;
+use metadata::image::Image;
+
+use crate::outcome::Failure;
+use crate::terminal::times::dated;
+use crate::typed::moment;
+
+/// When.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Point {
+    /// After the batch that ends with this record, or before the one that it is a part of.
+    Offset(i64),
+    /// Milliseconds since 1970.
+    Time(i64),
+    /// The present.
+    Now,
+}
+
+impl std::str::FromStr for Point {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text.trim().parse() {
+            Ok(offset @ 0..) => Ok(Self::Offset(offset)),
+            _ if text.trim().eq_ignore_ascii_case("now") => Ok(Self::Now),
+            _ => moment(text)
+                .map(Self::Time)
+                .map_err(|time| format!("an offset of the metadata log, `now`, or {time}")),
+        }
+    }
+}
+
+impl fmt::Display for Point {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Offset(offset) => write!(f, "offset {offset}"),
+            Self::Time(millis) => f.write_str(&dated(*millis)),
+            Self::Now => f.write_str("now"),
+        }
+    }
+}
+
+impl Point {
+    /// Where a step stands to it; `None` where that is not known. Times are shown to the second, so a whole second stands for all
+    /// of it.
+    pub fn place_of(self, step: &Step) -> Option<std::cmp::Ordering> {
+        match self {
+            Self::Offset(offset) => Some((step.after.next_offset.0 - 1).cmp(&offset)),
+            Self::Time(millis) => {
+                let unit = if millis % 1000 == 0 { 1000 } else { 1 };
+                Some((step.origin.as_ref()?.by.wall_time_ms / unit).cmp(&(millis / unit)))
+            }
+            Self::Now => Some(std::cmp::Ordering::Less),
+        }
+    }
+}
+
+/// The search for the state at a point.
+#[derive(Debug)]
+pub struct Seek {
+    point: Point,
+    /// Nobody knows when the last step happened.
+    is_undated: bool,
+    found: Option<Result<Image, String>>,
+}
+
+impl Seek {
+    /// Before any step.
+    pub const fn of(point: Point) -> Seek {
+        Seek {
+            point,
+            is_undated: false,
+            found: None,
+        }
+    }
+
+    /// Takes in the next step.
+    pub fn note(&mut self, step: &Step) {
+        let place = self.point.place_of(step);
+        if self.found.is_none() && place.is_some_and(std::cmp::Ordering::is_gt) {
+            let last = step.after.next_offset.0 - 1;
+            self.found = Some(match (&step.origin, self.point) {
+                (None, Point::Offset(offset)) if offset < step.before.next_offset.0 => {
+                    Ok(step.before.clone())
+                }
+                (None, _) => Err(format!("the history goes on at offset {last}")),
+                (Some(origin), _) if self.is_undated => Err(format!(
+                    "the history goes on at {}",
+                    dated(origin.by.wall_time_ms)
+                )),
+                (Some(origin), _) if step.before.is_empty() => Err(format!(
+                    "the cluster began at {}, with offset {last}",
+                    dated(origin.by.wall_time_ms)
+                )),
+                (Some(_), _) => Ok(step.before.clone()),
+            });
+        }
+        self.is_undated = place.is_none();
+    }
+
+    /// The state, once the steps have ended with `present`.
+    ///
+    /// # Errors
+    /// When the history does not have it.
+    pub fn end(self, present: &Image) -> Result<Image, Failure> {
+        let last = present.next_offset.0 - 1;
+        let found = self.found.unwrap_or_else(|| match self.point {
+            Point::Offset(offset) if last < offset => Err(format!("the log ends with offset {last}")),
+            Point::Time(_) if self.is_undated => Err("the history has no times yet".to_owned()),
+            _ => Ok(present.clone()),
+        });
+        found.map_err(|why| Failure::Refused(format!("the metadata at {} is not known: {why}", self.point)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+    use metadata::batch::{MetadataBatch, Provenance};
+    use metadata::ids::{MetadataOffset, Term};
+    use metadata::record::{ConfigResource, Record};
+
+    use super::*;
+
+    /// `k` becomes the offset, at as many seconds.
+    fn step(before: &Image, offset: i64) -> Step {
+        let (resource, key, value) = (
+            ConfigResource::ClusterDefault,
+            "k".to_owned(),
+            Some(offset.to_string()),
+        );
+        let batch = MetadataBatch {
+            decided_in_term: Term(1),
+            base_offset: MetadataOffset(offset),
+            provenance: Provenance {
+                wall_time_ms: offset * 1000 + 500,
+                ..Provenance::default()
+            },
+            records: vec![Record::ConfigChanged { resource, key, value }],
+        };
+        Step::by_batch(before, &batch).unwrap()
+    }
+
+    /// Batches at 10, 20 and 50; one at 40 is not kept.
+    fn at(text: &str) -> String {
+        let first = step(&Image::default(), 10);
+        let second = step(&first.after, 20);
+        let gap = Step::over_a_gap(&second.after, step(&second.after, 40).after);
+        let last = step(&gap.after, 50);
+        let mut seek = Seek::of(text.parse().unwrap());
+        [&first, &second, &gap, &last]
+            .into_iter()
+            .for_each(|step| seek.note(step));
+        let value = |image: Image| {
+            image
+                .config(&ConfigResource::ClusterDefault, "k")
+                .unwrap()
+                .to_owned()
+        };
+        seek.end(&last.after).map_or_else(|why| why.to_string(), value)
+    }
+
+    #[test]
+    fn a_state_is_told_only_where_the_history_has_it() {
+        let known = [
+            "10",
+            "19",
+            "20",
+            "40",
+            "49",
+            "now",
+            "1970-01-01T00:00:10Z",
+            "1970-01-01T00:00:20.1Z",
+            "1980-01-01",
+        ];
+        assert_eq!(
+            known.map(at),
+            ["10", "10", "20", "40", "40", "50", "10", "10", "50"]
+        );
+        for (unknown, why) in [
+            ("9", "began"),
+            ("30", "goes on at offset 40"),
+            ("51", "ends"),
+            ("1970-01-01T00:00:45Z", "goes on"),
+        ] {
+            assert!(at(unknown).contains(why), "{}", at(unknown));
+        }
+    }
+}

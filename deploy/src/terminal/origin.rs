@@ -1,0 +1,60 @@
+//! Who changed something of the metadata, from where and when.
+
+use metadata::history::Origin;
+use serde::Serialize;
+
+use super::quoted::printable;
+use super::times::dated;
+
+/// An origin, as it is told.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct OriginView {
+    /// In the metadata log.
+    pub offset: i64,
+    /// By the clock of the active controller.
+    pub time: String,
+    /// A principal, a broker, or the controller.
+    pub by: String,
+    /// Of a client.
+    pub client_id: Option<String>,
+    /// Where that came from.
+    pub host: Option<String>,
+    /// Why.
+    pub reason: Option<String>,
+}
+
+impl From<&Origin> for OriginView {
+    fn from(Origin { offset, by }: &Origin) -> Self {
+        let given = |text: &String| (!text.is_empty()).then(|| text.clone());
+        Self {
+            offset: offset.0,
+            time: dated(by.wall_time_ms),
+            by: by.actor.clone(),
+            client_id: given(&by.client_id),
+            host: given(&by.client_host),
+            reason: given(&by.reason),
+        }
+    }
+}
+
+impl OriginView {
+    /// `User:alice (millrace from 10.0.0.7)`.
+    pub fn who(&self) -> String {
+        let client = [&self.client_id, &self.host]
+            .into_iter()
+            .flatten()
+            .map(String::as_str);
+        printable(&match client.collect::<Vec<_>>().join(" from ").as_str() {
+            "" => self.by.clone(),
+            client => format!("{} ({client})", self.by),
+        })
+    }
+
+    /// With the reason behind it.
+    pub fn who_and_why(&self) -> String {
+        (self.reason.as_ref()).map_or_else(
+            || self.who(),
+            |reason| format!("{}: {}", self.who(), printable(reason)),
+        )
+    }
+}

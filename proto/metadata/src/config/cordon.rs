@@ -1,0 +1,31 @@
+//! Which log directories `cordoned.log.dirs` means (R3.83).
+
+use std::path::{Path, PathBuf};
+
+use super::error::{ConfigError, Problem};
+use crate::moves::{ALL, CORDONED};
+
+/// The places in `log_dirs` of those that `text` names.
+///
+/// # Errors
+/// When it names another one.
+pub fn cordoned_among(text: &str, log_dirs: &[PathBuf]) -> Result<Vec<usize>, ConfigError> {
+    if text.trim() == ALL {
+        return Ok((0..log_dirs.len()).collect());
+    }
+    let place = |name: &str| {
+        log_dirs
+            .iter()
+            .position(|dir| dir == Path::new(name))
+            .ok_or_else(|| {
+                let dirs: Vec<String> = log_dirs.iter().map(|dir| dir.display().to_string()).collect();
+                let allowed = format!("* alone, or some of log.dirs, which are {}", dirs.join(","));
+                ConfigError::new(CORDONED, Some(text), Problem::OutOfRange, allowed)
+            })
+    };
+    text.split(',')
+        .map(str::trim)
+        .filter(|name| !name.is_empty())
+        .map(place)
+        .collect()
+}

@@ -1,0 +1,168 @@
+//! Configurations of groups and of subscriptions of client metrics: which values they take, and how they are described (R4.1,
+//! R4.23). They are kept and told; the protocols that would read them are not served.
+
+use super::catalogue::{Key, Scope, catalogue};
+use super::describe::{Effective, Layer, Source, Synonym};
+use super::error::{ConfigError, Problem};
+use super::node::NodeConfig;
+use super::value::Value;
+
+/// What a subscription may choose its clients by.
+const MATCHED: [&str; 6] = [
+    "client_id",
+    "client_instance_id",
+    "client_software_name",
+    "client_software_version",
+    "client_source_address",
+    "client_source_port",
+];
+
+/// Why a subscription is refused; Kafka has a code for each.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SubscriptionRefusal {
+    /// There is no such key, or the interval is out of range.
+    Request(ConfigError),
+    /// The value cannot be read.
+    Config(ConfigError),
+}
+
+fn key_of(scope: Scope, name: &str) -> Result<&'static Key, ConfigError> {
+    catalogue().find(scope, name).ok_or_else(|| {
+        let near = catalogue().nearest(scope, name);
+        let allowed = near.map_or("`millrace keys` lists those that there are".to_owned(), |near| {
+            format!("perhaps {near} is meant")
+        });
+        ConfigError::new(name, None, Problem::UnknownKey, allowed)
+    })
+}
+
+/// Whether a group can have these values, within the bounds that the node has for all groups.
+///
+/// # Errors
+/// The first that it cannot.
+pub fn validate_group(own: &dyn Layer, node: &NodeConfig) -> Result<(), ConfigError> {
+    for (name, text) in own.pairs() {
+        let key = key_of(Scope::Group, name)?;
+        let Value::Integer(number) = key.read(text)? else {
+            continue;
+        };
+        let bound = |which: &str| {
+            let (protocol, rest) = name.split_once('.')?;
+            let rest = rest.strip_prefix("num.").unwrap_or(rest);
+            let bound = catalogue().find(Scope::Node, &format!("group.{protocol}.{which}.{rest}"))?;
+            Some((bound.name, node.integer(bound.name)))
+        };
+        let too_low = bound("min")
+            .filter(|(_, least)| number < *least)
+            .map(|it| ("least", it));
+        let too_high = bound("max")
+            .filter(|(_, most)| *most < number)
+            .map(|it| ("most", it));
+        if let Some((side, (name, bound))) = too_low.or(too_high) {
+            return Err(key.refused(text, Problem::OutOfRange, format!("at {side} {bound}, by {name}")));
+        }
+    }
+    for protocol in ["consumer", "share", "streams"] {
+        let [heartbeat, session] =
+            ["heartbeat.interval.ms", "session.timeout.ms"].map(|rest| format!("{protocol}.{rest}"));
+        let millis = |name: &str| {
+            own.given(name)
+                .and_then(|text| text.trim().parse().ok())
+                .unwrap_or_else(|| node.integer(&format!("group.{name}")))
+        };
+        if millis(&session) <= millis(&heartbeat) {
+            let allowed = format!("less than {session}, which is {}", millis(&session));
+            return Err(ConfigError::conflict(
+                &heartbeat,
+                &millis(&heartbeat).to_string(),
+                allowed,
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a subscription can have these values, but for the syntax of its [`match_patterns`].
+///
+/// # Errors
+/// The first that it cannot.
+pub fn validate_subscription(own: &dyn Layer) -> Result<(), SubscriptionRefusal> {
+    use SubscriptionRefusal::{Config, Request};
+    for (name, text) in own.pairs() {
+        let key = key_of(Scope::ClientMetrics, name).map_err(Request)?;
+        let refused = |allowed: String| key.refused(text, Problem::OutOfRange, allowed);
+        let is_pair = |item: &String| {
+            item.split_once('=')
+                .is_some_and(|(by, _)| MATCHED.contains(&by.trim()))
+        };
+        match key.read(text).map_err(Config)? {
+            Value::Integer(interval) if !(100..=3_600_000).contains(&interval) => {
+                return Err(Request(refused("a whole number from 100 to 3600000".to_owned())));
+            }
+            Value::List(items) if name == "match" && !items.iter().all(is_pair) => {
+                return Err(Config(refused(format!(
+                    "a list of NAME=PATTERN, each name one of {}",
+                    MATCHED.join(", ")
+                ))));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// The regular expressions in a value of a subscription.
+pub fn match_patterns<'a>(key: &str, text: &'a str) -> impl Iterator<Item = &'a str> {
+    let items = (key == "match").then(|| text.split(',')).into_iter().flatten();
+    items.filter_map(|item| Some(item.split_once('=')?.1.trim()))
+}
+
+/// Every configuration of a group, by name. What it does not say itself, the broker's key for all groups does.
+pub fn describe_group(own: &dyn Layer, node: &NodeConfig) -> Vec<Effective> {
+    let listed = catalogue()
+        .keys(Scope::Group)
+        .filter(|key| !key.internal || own.given(key.name).is_some());
+    let described = listed.map(|key| {
+        let (name, value) = match key.synonyms.first() {
+            Some((name, _)) => (*name, node.value(name)),
+            None => (key.name, key.default_value()),
+        };
+        let otherwise = Synonym {
+            name: name.to_owned(),
+            value: value.text(),
+            source: node.given_text(name).map_or(Source::Default, |_| Source::Static),
+        };
+        described(key, own, Source::Group, Some(otherwise))
+    });
+    described.collect()
+}
+
+/// Every configuration of a subscription, by name.
+pub fn describe_subscription(own: &dyn Layer) -> Vec<Effective> {
+    let keys = catalogue().keys(Scope::ClientMetrics);
+    keys.map(|key| described(key, own, Source::ClientMetrics, None))
+        .collect()
+}
+
+fn described(key: &Key, own: &dyn Layer, source: Source, otherwise: Option<Synonym>) -> Effective {
+    let given = own.given(key.name).map(|text| Synonym {
+        name: key.name.to_owned(),
+        value: key.read(text).map_or(Some(text.to_owned()), |value| value.text()),
+        source,
+    });
+    let synonyms: Vec<Synonym> = given.into_iter().chain(otherwise).collect();
+    let value = synonyms
+        .first()
+        .map_or_else(|| key.default_value().text(), |first| first.value.clone());
+    Effective {
+        name: key.name.to_owned(),
+        written: value.clone(),
+        value,
+        source: synonyms.first().map_or(Source::Default, |first| first.source),
+        sensitive: false,
+        read_only: false,
+        value_type: Some(key.value_type),
+        synonyms,
+        documentation: key.documentation(),
+    }
+}

@@ -1,0 +1,20 @@
+//! Why something is as it is, and the cheapest step out of it: from an image, and from what its history left in a [`Trail`].
+//! Without a history the same is said, without times and reasons.
+//!
+//! Must not: guess. What the metadata does not show is not said.
+
+mod broker;
+mod cluster;
+mod explanation;
+mod feature;
+mod partition;
+mod topic;
+mod trail;
+
+pub use broker::broker;
+pub use cluster::cluster;
+pub use explanation::{Explanation, Finding, Health};
+pub use feature::feature;
+pub use partition::partition;
+pub use topic::{group, topic};
+pub use trail::Trail;

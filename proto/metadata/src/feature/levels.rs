@@ -1,0 +1,285 @@
+//! Names and levels of features.
+
+use crate::record::{ConfigResource, LevelRange, Record};
+
+/// Gates everything that the metadata log and the protocol between nodes can say.
+pub const METADATA_VERSION: &str = "metadata.version";
+
+/// At level 1 and above, replicas that left the in-sync set with all committed data may lead (R3.30).
+pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
+
+/// At level 2 clients give each transaction an epoch of its own, and leave the adding of partitions to brokers.
+pub const TRANSACTION_VERSION: &str = "transaction.version";
+
+/// Gates the records that Kafka lacks, or that the first release did; [`super::Need`] says which.
+pub const MILLRACE_VERSION: &str = "millrace.version";
+
+/// Kafka's level of the quorum. Voters can always change here.
+pub const KRAFT_VERSION: &str = "kraft.version";
+
+/// The configuration key that decides how many in-sync replicas a write needs.
+pub const MIN_IN_SYNC_REPLICAS: &str = "min.insync.replicas";
+
+/// 4.0-IV3, the lowest `metadata.version` that Millrace runs with.
+pub const METADATA_VERSION_MIN: i16 = 25;
+
+/// 4.4-IV2, the highest.
+pub const METADATA_VERSION_MAX: i16 = 33;
+
+/// The levels that a node can run with, sorted by name.
+pub type Ranges = Vec<(String, LevelRange)>;
+
+/// Kafka's features that are not served, with their highest levels.
+const UNSERVED: &[(&str, i16)] = &[
+    ("group.version", 1),
+    (KRAFT_VERSION, 1),
+    ("share.version", 2),
+    ("streams.version", 1),
+];
+
+/// 4.1-IV0: a cluster that begins with it, or later, keeps eligible leader replicas.
+const ELIGIBLE_BY_DEFAULT: i16 = 26;
+
+const SERVED: &[(&str, LevelRange)] = &[
+    (ELIGIBLE_LEADER_REPLICAS, LevelRange { min: 0, max: 1 }),
+    (
+        METADATA_VERSION,
+        LevelRange {
+            min: METADATA_VERSION_MIN,
+            max: METADATA_VERSION_MAX,
+        },
+    ),
+    (MILLRACE_VERSION, LevelRange { min: 0, max: 2 }),
+    (TRANSACTION_VERSION, LevelRange { min: 0, max: 2 }),
+];
+
+/// Names of the levels of `metadata.version`, and whether the format of metadata changed there, which bars the way
+/// down across it (R4.82).
+const METADATA_VERSIONS: &[(i16, &str, MetadataFormat)] = &[
+    (25, "4.0-IV3", MetadataFormat::Same),
+    (26, "4.1-IV0", MetadataFormat::Same),
+    (27, "4.1-IV1", MetadataFormat::Same),
+    (28, "4.2-IV0", MetadataFormat::Same),
+    (29, "4.2-IV1", MetadataFormat::Same),
+    (30, "4.3-IV0", MetadataFormat::Changed),
+    (31, "4.4-IV0", MetadataFormat::Same),
+    (32, "4.4-IV1", MetadataFormat::Changed),
+    (33, "4.4-IV2", MetadataFormat::Changed),
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum MetadataFormat {
+    Same,
+    Changed,
+}
+
+/// What this build can run with, sorted by name. Brokers register with it.
+#[must_use]
+pub fn served() -> Ranges {
+    SERVED
+        .iter()
+        .map(|(name, range)| ((*name).to_owned(), *range))
+        .collect()
+}
+
+/// What every release runs, and so a controller that does not say what it does.
+#[must_use]
+pub fn first_release() -> Ranges {
+    let levels = [(ELIGIBLE_LEADER_REPLICAS, 0, 1), (METADATA_VERSION, 25, 33)];
+    levels
+        .map(|(name, min, max)| (name.to_owned(), LevelRange { min, max }))
+        .into()
+}
+
+/// The levels that Kafka has of a feature that is not served.
+#[must_use]
+pub fn unserved_range(name: &str) -> Option<LevelRange> {
+    let (_, max) = UNSERVED.iter().find(|(unserved, _)| *unserved == name)?;
+    Some(LevelRange { min: 0, max: *max })
+}
+
+/// The levels of one feature, if it is served.
+#[must_use]
+pub fn range(name: &str) -> Option<LevelRange> {
+    SERVED
+        .iter()
+        .find(|(served, _)| *served == name)
+        .map(|(_, range)| *range)
+}
+
+/// Whether this build can run with a feature at a level; an unserved feature can only be off.
+#[must_use]
+pub fn is_supported(name: &str, level: i16) -> bool {
+    range(name).map_or(level == 0, |range| range.contains(level))
+}
+
+/// The release name of a `metadata.version` (`4.4-IV2`).
+#[must_use]
+pub fn metadata_version_name(level: i16) -> Option<&'static str> {
+    METADATA_VERSIONS
+        .iter()
+        .find(|(number, ..)| *number == level)
+        .map(|(_, name, _)| *name)
+}
+
+/// A level as Kafka's tools print it.
+#[must_use]
+pub fn shown(name: &str, level: i16) -> String {
+    let release = metadata_version_name(level).filter(|_| name == METADATA_VERSION);
+    release.map_or_else(|| level.to_string(), str::to_owned)
+}
+
+/// The level of a served feature that `text` names: a number, or of `metadata.version` also `4.1-IV0`, or `4.1` for the newest
+/// level of that release.
+///
+/// # Errors
+/// What is allowed.
+pub fn level_named(name: &str, text: &str) -> Result<i16, String> {
+    let Some(levels) = range(name) else {
+        let names: Vec<&str> = SERVED.iter().map(|(name, _)| *name).collect();
+        return Err(format!(
+            "{name:?} is no feature that is served; these are {}",
+            names.join(", ")
+        ));
+    };
+    let text = text.trim();
+    // 4.4.0 is of release 4.4.
+    let release = text.splitn(3, '.').take(2).collect::<Vec<_>>().join(".");
+    let is_meant =
+        |known: &str| known.eq_ignore_ascii_case(text) || known.split('-').next() == Some(&release);
+    let by_release = METADATA_VERSIONS
+        .iter()
+        .rev()
+        .find(|(_, known, _)| name == METADATA_VERSION && is_meant(known));
+    let level = by_release.map(|(level, ..)| *level).or_else(|| text.parse().ok());
+    level.filter(|level| levels.contains(*level)).ok_or_else(|| {
+        format!(
+            "this release runs {name} {} to {}, not {text:?}",
+            shown(name, levels.min),
+            shown(name, levels.max)
+        )
+    })
+}
+
+/// The levels above `from` up to `to` with which the format of metadata changed (R4.82).
+pub fn format_changes(from: i16, to: i16) -> impl Iterator<Item = i16> {
+    let changed = METADATA_VERSIONS
+        .iter()
+        .filter(|(.., format)| *format == MetadataFormat::Changed);
+    changed
+        .map(|(level, ..)| *level)
+        .filter(move |level| from < *level && *level <= to)
+}
+
+/// What an empty log starts from (R5.31, R5.61): the `wanted` levels, else the newest that go with the `metadata.version`; and
+/// with eligible leader replicas on, the cluster-wide `min.insync.replicas` that they are computed with.
+#[must_use]
+pub fn bootstrap_records(min_in_sync_replicas: u32, wanted: &[(String, i16)]) -> Vec<Record> {
+    let given = |name: &str| {
+        wanted
+            .iter()
+            .find(|(wanted, _)| wanted == name)
+            .map(|(_, level)| *level)
+    };
+    let version = given(METADATA_VERSION).unwrap_or(METADATA_VERSION_MAX);
+    let eligible = given(ELIGIBLE_LEADER_REPLICAS).unwrap_or((ELIGIBLE_BY_DEFAULT <= version).into());
+    let mut levels = vec![(METADATA_VERSION, version), (ELIGIBLE_LEADER_REPLICAS, eligible)];
+    let others = SERVED
+        .iter()
+        .filter(|(name, _)| ![METADATA_VERSION, ELIGIBLE_LEADER_REPLICAS].contains(name));
+    levels.extend(others.map(|(name, range)| (*name, given(name).unwrap_or(range.max))));
+    let on = levels.into_iter().filter(|(_, level)| 0 < *level);
+    let set = on.map(|(name, level)| Record::FeatureLevelSet {
+        name: name.to_owned(),
+        level,
+    });
+    let minimum = (0 < eligible).then(|| Record::ConfigChanged {
+        resource: ConfigResource::ClusterDefault,
+        key: MIN_IN_SYNC_REPLICAS.to_owned(),
+        value: Some(min_in_sync_replicas.to_string()),
+    });
+    set.chain(minimum).collect()
+}
+
+impl LevelRange {
+    /// Whether a level lies within.
+    #[must_use]
+    pub fn contains(self, level: i16) -> bool {
+        self.min <= level && level <= self.max
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+    use super::*;
+    use crate::image::Image;
+
+    #[test]
+    fn an_empty_log_starts_at_the_newest_levels_with_a_cluster_wide_minimum() {
+        let mut image = Image::default();
+        image.replay_all(&bootstrap_records(2, &[])).unwrap();
+
+        assert_eq!(image.feature_level(METADATA_VERSION), 33);
+        assert_eq!(image.feature_level(ELIGIBLE_LEADER_REPLICAS), 1);
+        assert_eq!(image.feature_level(TRANSACTION_VERSION), 2);
+        let minimum = image.config(&ConfigResource::ClusterDefault, MIN_IN_SYNC_REPLICAS);
+        assert_eq!(minimum, Some("2"));
+    }
+
+    #[test]
+    fn a_level_is_named_as_kafkas_tools_take_it() {
+        let named =
+            ["4.1", " 4.1.2", "4.1-iv0", "26"].map(|text| level_named(METADATA_VERSION, text).unwrap());
+        assert_eq!(named, [27, 27, 26, 26]);
+        for text in ["3.9", "4.5", "4.1-IV7", "24", "", "4"] {
+            assert!(
+                level_named(METADATA_VERSION, text)
+                    .unwrap_err()
+                    .contains("4.0-IV3 to 4.4-IV2"),
+                "{text}"
+            );
+        }
+        assert!(level_named(TRANSACTION_VERSION, "4.1").is_err());
+        assert!(
+            level_named("group.version", "1")
+                .unwrap_err()
+                .contains(MILLRACE_VERSION)
+        );
+    }
+
+    proptest::proptest! {
+        #![proptest_config(proptest::test_runner::Config {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..Default::default()
+        })]
+
+        #[test]
+        fn whatever_is_taken_for_a_level_is_served_and_is_read_as_it_is_shown(text in "[0-9.]{0,5}(-IV[0-9])?|.*") {
+            for (name, _) in SERVED {
+                if let Ok(level) = level_named(name, &text) {
+                    assert!(is_supported(name, level));
+                    assert_eq!(level_named(name, &shown(name, level)), Ok(level));
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_level_that_is_not_served_is_not_supported() {
+        assert!(is_supported(METADATA_VERSION, 25));
+        assert!(!is_supported(METADATA_VERSION, 24));
+        assert!(!is_supported(METADATA_VERSION, 34));
+        assert!(!is_supported("share.version", 1));
+        assert!(is_supported("share.version", 0));
+    }
+
+    #[test]
+    fn the_way_down_is_barred_where_the_format_changed() {
+        let changes = |from, to| format_changes(from, to).collect::<Vec<_>>();
+        assert_eq!(changes(29, 33), [30, 32, 33]);
+        assert_eq!(changes(25, 29), []);
+        assert_eq!(changes(33, 33), []);
+        assert_eq!(metadata_version_name(33), Some("4.4-IV2"));
+    }
+}

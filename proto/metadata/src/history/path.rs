@@ -1,0 +1,111 @@
+//! Names of places in the metadata: `/topics/orders/config/retention.ms`.
+
+use std::cmp::Ordering;
+use std::convert::Infallible;
+use std::fmt::{self, Display, Write as _};
+
+/// A place in the tree; the root by default. Numbers sort as numbers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Path(String);
+
+impl Path {
+    /// One level down. What would be taken for more than a name, by this type or by a terminal, is written as in a URL.
+    #[must_use]
+    pub fn join(&self, name: impl Display) -> Self {
+        let mut text = format!("{}/", self.0);
+        for letter in name.to_string().chars() {
+            if letter == '/' || letter == '%' || letter.is_control() {
+                for byte in letter.encode_utf8(&mut [0; 4]).bytes() {
+                    write!(text, "%{byte:02X}").expect("writing to a string cannot fail");
+                }
+            } else {
+                text.push(letter);
+            }
+        }
+        Self(text)
+    }
+
+    /// Whether this is `folder` or lies below it.
+    #[must_use]
+    pub fn is_within(&self, folder: &Self) -> bool {
+        let rest = self.0.strip_prefix(&folder.0);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    }
+
+    /// Whether anything lies within both.
+    #[must_use]
+    pub fn meets(&self, other: &Self) -> bool {
+        self.is_within(other) || other.is_within(self)
+    }
+
+    /// Its first name; none of the root.
+    #[must_use]
+    pub fn top(&self) -> Option<&str> {
+        self.0.split('/').nth(1)
+    }
+
+    fn names(&self) -> impl Iterator<Item = (Option<u64>, &str)> {
+        self.0.split('/').map(|name| (name.parse().ok(), name))
+    }
+}
+
+impl Ord for Path {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.names().cmp(other.names())
+    }
+}
+
+impl PartialOrd for Path {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Display for Path {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(if self.0.is_empty() { "/" } else { &self.0 })
+    }
+}
+
+impl std::str::FromStr for Path {
+    type Err = Infallible;
+
+    /// With slashes at its ends or without.
+    fn from_str(text: &str) -> Result<Self, Infallible> {
+        let names = text.split('/').filter(|name| !name.is_empty());
+        Ok(Self(names.flat_map(|name| ["/", name]).collect()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    fn path(text: &str) -> Path {
+        let Ok(path) = text.parse();
+        path
+    }
+
+    #[test]
+    fn a_folder_holds_whole_names_only_and_numbers_sort_as_numbers() {
+        assert!(path("/topics/orders/id").is_within(&path("topics/orders/")));
+        assert!(!path("/topics/orders2").is_within(&path("/topics/orders")));
+        assert!(path("/a").is_within(&path("/")));
+        assert!(path("/a/2/z") < path("/a/10/b"));
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn any_name_is_one_level_and_is_read_as_it_is_shown(name in "(?s).+", other in "(?s).+") {
+            let (folder, shown) = (path("/groups"), path("/groups").join(&name).to_string());
+            prop_assert_eq!(path(&shown), folder.join(&name));
+            prop_assert!(!shown.contains(char::is_control));
+            prop_assert_eq!(folder.join(&name).meets(&folder.join(&other)), name == other);
+        }
+    }
+}

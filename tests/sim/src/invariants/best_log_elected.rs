@@ -1,0 +1,70 @@
+//! An unclean election takes the best log of those whose brokers were heard.
+
+use super::Invariant;
+use crate::fact::Fact;
+
+/// Looks at each election by itself.
+#[derive(Default)]
+pub struct BestLogElected;
+
+impl Invariant for BestLogElected {
+    fn name(&self) -> &'static str {
+        "the best log is elected"
+    }
+
+    fn source(&self) -> &'static str {
+        "R3.73"
+    }
+
+    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
+        let Fact::Weighed {
+            partition,
+            leader,
+            logs,
+        } = fact
+        else {
+            return Ok(());
+        };
+        let own = logs.iter().find(|(broker, _)| broker == leader);
+        match logs
+            .iter()
+            .find(|(_, reach)| own.is_some_and(|(_, own)| own < reach))
+        {
+            Some(better) => Err(format!("{partition} is led by {own:?}, and there is {better:?}")),
+            None => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex, TopicId};
+    use metadata::image::LogReach;
+
+    use super::*;
+
+    #[test]
+    fn a_longer_log_of_an_older_epoch_is_rejected() {
+        let log = |broker, epoch, end| {
+            (
+                BrokerId(broker),
+                LogReach {
+                    last_epoch: Some(LeaderEpoch(epoch)),
+                    end,
+                },
+            )
+        };
+        let elected = |leader| Fact::Weighed {
+            partition: PartitionId {
+                topic: TopicId::default(),
+                index: PartitionIndex(0),
+            },
+            leader: BrokerId(leader),
+            logs: vec![log(1, 3, 90), log(2, 4, 50)],
+        };
+        assert_eq!(
+            [1, 2].map(|leader| BestLogElected.observe(&elected(leader)).is_ok()),
+            [false, true]
+        );
+    }
+}

@@ -1,0 +1,150 @@
+//! A partition loses its followers one after the other, and then its leader: only an unclean election can follow, among logs of
+//! different lengths.
+//!
+//! From the first one on, nothing is promised of acknowledged records; the choice must be right, and the replicas must agree again.
+
+use std::time::Duration;
+
+use controller_core::command::Survey;
+use metadata::delta::Delta;
+use metadata::ids::{BrokerId, PartitionId};
+use metadata::image::{Image, LogReach};
+use partition_log::FirstBatch;
+
+use super::steps::Losing as Step;
+use super::{Happening, World};
+use crate::chance::Chance;
+use crate::fact::Fact;
+use crate::marks::Mark;
+use crate::message::NodeId;
+use crate::plan::Fault;
+
+impl World {
+    pub(super) fn lose_in_sync(&mut self, fault: Fault) -> Option<String> {
+        let mut chance = Chance::of(fault.dice, "losing");
+        let all: Vec<_> = self
+            .newest
+            .topics
+            .values()
+            .flat_map(|topic| topic.partitions.values())
+            .collect();
+        let state = (!all.is_empty()).then(|| *chance.pick(&all))?;
+        let leader = state.leader?.0;
+        let mut followers: Vec<i32> = state
+            .replicas
+            .iter()
+            .map(|id| id.0)
+            .filter(|id| *id != leader)
+            .collect();
+        followers.sort_by_cached_key(|_| chance.bits());
+        let mut at = self.now;
+        for follower in &followers {
+            self.agenda
+                .put(at, Happening::Losing(Step::Cut(*follower, leader)));
+            at += self.plan.lag_max * 2;
+        }
+        self.agenda
+            .put(at, Happening::Losing(Step::Kill(leader, followers)));
+        Some(format!("broker {leader} loses its followers, and then its life"))
+    }
+
+    pub(super) fn go_on_losing(&mut self, step: Step) {
+        let both = |one, other| {
+            [(one, other), (other, one)].map(|(from, to)| (NodeId::Broker(from), NodeId::Broker(to)))
+        };
+        match step {
+            _ if self.healed => {}
+            Step::Cut(follower, leader) => both(follower, leader)
+                .into_iter()
+                .for_each(|(from, to)| self.network.cut(from, to)),
+            Step::Kill(leader, followers) => {
+                self.kill(
+                    NodeId::Broker(leader),
+                    self.plan.session_timeout + Duration::from_secs(3),
+                );
+                for (from, to) in followers.into_iter().flat_map(|follower| both(follower, leader)) {
+                    self.network.mend(from, to);
+                }
+            }
+        }
+    }
+
+    pub(super) fn notice_unclean(&mut self, before: &Image, after: &Image) {
+        if !self.plan.unclean {
+            return;
+        }
+        for (id, change) in Delta::between(before, after).partitions {
+            if let Some(was) = change
+                .before
+                .filter(|was| change.after.was_elected_uncleanly(was))
+            {
+                self.gave_up.insert(id, was.last_known_leader);
+                self.invariants
+                    .retain(|invariant| !invariant.is_given_up_uncleanly());
+            }
+        }
+    }
+
+    /// Shows the judges what the logs of those who were heard really hold.
+    pub(super) fn notice_election(&mut self, survey: &Survey, last_known: Option<BrokerId>) {
+        let heard = survey
+            .replicas
+            .iter()
+            .filter(|it| it.can_lead && it.reach.is_some());
+        let logs: Vec<(BrokerId, LogReach)> = heard
+            .filter_map(|it| Some((it.broker, self.reach(it.broker, survey.id)?)))
+            .collect();
+        let Some(leader) = survey.chosen.filter(|leader| Some(*leader) != last_known) else {
+            return;
+        };
+        if logs.first().is_some_and(|(first, _)| *first != leader) {
+            self.marks.reached(Mark::BetterLogElected);
+        }
+        self.judge(&Fact::Weighed {
+            partition: survey.id,
+            leader,
+            logs,
+        });
+    }
+
+    fn log_of(&self, broker: BrokerId, partition: PartitionId) -> Option<&partition_log::Log> {
+        let mut hosted = self.brokers.get(&broker.0)?.process.as_ref()?.hosted();
+        hosted.find(|(id, ..)| *id == partition).map(|(.., log)| log)
+    }
+
+    fn reach(&self, broker: BrokerId, partition: PartitionId) -> Option<LogReach> {
+        self.log_of(broker, partition).map(crate::broker::reach)
+    }
+
+    /// A partition whose replicas do not hold the same bytes.
+    pub(super) fn diverged(&self, image: &Image) -> Option<String> {
+        let bytes = |broker: &BrokerId, id| {
+            let log = self.log_of(*broker, id)?;
+            let (view, mut from, mut all) = (log.view(), log.log_start(), Vec::new());
+            while let Some(slice) = view.read(from, log.log_end(), u32::MAX, FirstBatch::Whole).ok()? {
+                let read = slice.read().ok()?;
+                all.extend_from_slice(&read);
+                from.0 = crate::client::records(id, broker_core::offsets::Offset(from.0), read.into())
+                    .1
+                    .0;
+            }
+            Some(all)
+        };
+        let mut partitions = image.topics.values().flat_map(|topic| {
+            topic.partitions.iter().map(|(index, state)| {
+                (
+                    PartitionId {
+                        topic: topic.id,
+                        index: *index,
+                    },
+                    state,
+                )
+            })
+        });
+        let (id, _) = partitions.find(|(id, state)| {
+            let logs: Vec<Option<Vec<u8>>> = state.replicas.iter().map(|broker| bytes(broker, *id)).collect();
+            logs.iter().any(|log| log.is_none() || *log != logs[0])
+        })?;
+        Some(format!("{id}"))
+    }
+}

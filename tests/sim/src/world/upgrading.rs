@@ -1,0 +1,114 @@
+//! An operator rolls brokers to this release and back, and tries at any moment to finalise it, to use what it brings, and to lower
+//! the level again. The older release differs in the levels that its brokers register with.
+
+use std::time::Duration;
+
+use controller_core::command::{
+    AlterClientQuotas, Command, FeatureUpdate, LimitWish, QuotaAlteration, UpdateFeatures, UpgradeType,
+};
+use metadata::access::Rate;
+use metadata::feature::{self, MILLRACE_VERSION, Ranges};
+use metadata::image::Image;
+
+use super::steps::Upgrading as Step;
+use super::{Happening, World};
+use crate::chance::Chance;
+use crate::marks::Mark;
+use crate::plan::Fault;
+
+impl World {
+    pub(super) fn upgrade(&mut self, fault: Fault) -> String {
+        let mut chance = Chance::of(fault.dice, "upgrade");
+        let brokers: Vec<i32> = self.brokers.keys().copied().collect();
+        let mut steps: Vec<(u64, Step)> = brokers
+            .iter()
+            .map(|id| (chance.below(1_500), Step::Roll(*id)))
+            .collect();
+        let wishes = [
+            Step::Level(2, UpgradeType::Upgrade),
+            Step::Level(1, UpgradeType::Upgrade),
+            Step::Level(0, UpgradeType::SafeDowngrade),
+            Step::Level(0, UpgradeType::UnsafeDowngrade),
+            Step::Quota(true),
+            Step::Quota(false),
+        ];
+        steps.extend((0..24).map(|_| (chance.below(9_000), *chance.pick(&wishes))));
+        steps.push((
+            chance.between(4_000, 9_000),
+            Step::RollBack(*chance.pick(&brokers)),
+        ));
+        for (after_ms, step) in steps {
+            self.agenda.put(
+                self.now + Duration::from_millis(after_ms),
+                Happening::Upgrading(step),
+            );
+        }
+        "an upgrade begins".to_owned()
+    }
+
+    pub(super) fn go_on_upgrading(&mut self, step: Step) {
+        if self.healed {
+            return;
+        }
+        let command = match step {
+            Step::Roll(id) | Step::RollBack(id) => {
+                let is_newer = matches!(step, Step::Roll(_));
+                if self.newer.insert(id, is_newer).unwrap_or(false) != is_newer && self.stop(id) {
+                    self.tell(format!("{step:?}"));
+                }
+                return;
+            }
+            Step::Level(level, kind) => Command::UpdateFeatures(UpdateFeatures {
+                updates: vec![FeatureUpdate {
+                    name: MILLRACE_VERSION.to_owned(),
+                    level,
+                    kind: Some(kind),
+                }],
+                validate_only: false,
+                controllers: [].into(),
+            }),
+            Step::Quota(is_set) => quota(is_set),
+        };
+        if let Some(active) = self.active() {
+            self.wish(active, command);
+        }
+    }
+
+    pub(super) fn notice_levels(&mut self, before: &Image, after: &Image) {
+        let [was, is] = [before, after].map(|image| image.feature_level(MILLRACE_VERSION));
+        let marks = [
+            (was < is && !before.is_empty(), Mark::LevelRaised),
+            (is < was, Mark::LevelLowered),
+            (before.access != after.access, Mark::NewRecordWritten),
+        ];
+        marks
+            .into_iter()
+            .filter(|(is_reached, _)| *is_reached)
+            .for_each(|(_, mark)| self.marks.reached(mark));
+    }
+
+    /// What the next process of a broker runs. Nobody starts the older release once he has seen that the newer one is finalised.
+    pub(super) fn release_of(&self, broker: i32) -> Ranges {
+        let is_older = self.plan.upgrades && self.newer.get(&broker) != Some(&true);
+        match is_older && self.newest.feature_level(MILLRACE_VERSION) == 0 {
+            true => feature::first_release(),
+            false => feature::served(),
+        }
+    }
+}
+
+fn quota(is_set: bool) -> Command {
+    let wish = QuotaAlteration {
+        entity: vec![("user".to_owned(), Some("alice".to_owned()))],
+        limits: vec![(
+            "producer_byte_rate".to_owned(),
+            Rate::new(1_024.0)
+                .filter(|_| is_set)
+                .map_or(LimitWish::Remove, LimitWish::Set),
+        )],
+    };
+    Command::AlterClientQuotas(AlterClientQuotas {
+        entries: vec![wish],
+        validate_only: false,
+    })
+}
