@@ -26,4 +26,5 @@ mod transactions;
 mod up;
 mod upkeep;
 mod using;
+mod versions;
 mod volumes;

@@ -11,6 +11,7 @@
 //! cargo show kubernetes                StatefulSets under load while pods, volumes and machines go; needs a cluster to spare
 //! cargo show membership                controllers and brokers come and go under load; its last rows need such a cluster too
 //! cargo show compaction                topics that keep the newest value, by Apache Kafka's tools and beside it
+//! cargo show versions                  Kafka's tools on both, an upgrade and its way back, explanations, and a million partitions
 //! cargo show exactly-once              Streams, Connect and copiers while nodes are killed; tools, cases, and speed beside Apache Kafka
 //! cargo show mutants                   every planted fault, with its judge
 //! cargo show sim --minutes N           the hunt lasts so long; under ten minutes it does not hold
@@ -22,7 +23,7 @@ use std::process::ExitCode;
 use tests::enclosure;
 use tests::show::{
     Board, access, compaction, exactly_once, hosts, kubernetes, membership, mutants, network, path, sim,
-    whole,
+    versions, whole,
 };
 
 fn main() -> ExitCode {
@@ -57,6 +58,7 @@ fn main() -> ExitCode {
         ("kubernetes", None) => kubernetes::show(&mut board),
         ("membership", None) => membership::show(&mut board),
         ("network", None) => network::show(&mut board),
+        ("versions", None) => versions::show(&mut board),
         ("mutants", None) => mutants::rows(&mut board, mutants::ALL),
         ("path", Some(mutant)) => path::mutants::one(&mut board, &mutant),
         ("sim", None) => sim::show(&mut board, minutes),
@@ -84,7 +86,7 @@ fn enclosed(name: &str) -> ExitCode {
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
     eprintln!(
-        "cargo show access|compaction|exactly-once|hosts|kubernetes|membership|network [--only PREFIX]…"
+        "cargo show access|compaction|exactly-once|hosts|kubernetes|membership|network|versions [--only PREFIX]…"
     );
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show sim [--only PREFIX]… [--minutes N]");

@@ -53,6 +53,7 @@ const TOOLS: &[(&str, &str)] = &[
     ("kafka-configs", "org.apache.kafka.tools.ConfigCommand"),
     ("kafka-acls", "org.apache.kafka.tools.AclCommand"),
     ("kafka-transactions", "org.apache.kafka.tools.TransactionsCommand"),
+    ("kafka-features", "org.apache.kafka.tools.FeatureCommand"),
     ("kafka-storage", "kafka.tools.StorageTool"),
     (
         "kafka-verifiable-producer",

@@ -3,8 +3,13 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use metadata::dump::DumpHeader;
+use metadata::ids::{MetadataOffset, Term};
+use metadata::image::Image;
+use metadata::record::Record;
+use millrace_proto::v1::follow_event::Event;
 use millrace_proto::v1::metadata_client::MetadataClient;
-use millrace_proto::v1::{StatusReply, StatusRequest};
+use millrace_proto::v1::{FollowRequest, StatusReply, StatusRequest};
 use tonic::transport::Endpoint;
 
 use crate::cluster::{Cluster, NodeId};
@@ -47,5 +52,40 @@ pub fn active_now(cluster: &Cluster) -> Result<NodeId> {
 pub fn active(cluster: &Cluster) -> Result<NodeId> {
     wait::until("an active controller", Duration::from_secs(20), || {
         active_now(cluster)
+    })
+}
+
+/// The metadata as the controller at `address` has it now.
+pub fn image(address: &str) -> Result<Image> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let endpoint = Endpoint::from_shared(format!("http://{address}"))?;
+    runtime.block_on(async {
+        let mut client = MetadataClient::new(endpoint.connect().await?).max_decoding_message_size(usize::MAX);
+        // A follower of another lineage is given a snapshot.
+        let request = FollowRequest {
+            next_offset: 1,
+            last_term: u64::MAX,
+            ..Default::default()
+        };
+        let (mut events, mut records) = (client.follow(request).await?.into_inner(), Vec::new());
+        loop {
+            let Some(Event::Snapshot(piece)) = events.message().await?.context("no snapshot came")?.event
+            else {
+                continue;
+            };
+            records.extend(piece.records.iter().map(|bytes| Record::decode(bytes)));
+            if piece.last {
+                let records = records.into_iter().collect::<Result<Vec<_>, _>>()?;
+                return Ok(Image::from_dump(
+                    DumpHeader {
+                        next_offset: MetadataOffset(piece.next_offset),
+                        last_term: Term(piece.last_term),
+                    },
+                    records,
+                )?);
+            }
+        }
     })
 }

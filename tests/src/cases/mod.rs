@@ -22,6 +22,7 @@ pub mod racks;
 pub mod replicas;
 pub mod rolls;
 pub mod transactions;
+pub mod versions;
 pub mod voters;
 
 use anyhow::{Result, ensure};

@@ -396,6 +396,12 @@ impl Cluster {
         Ok(())
     }
 
+    /// From its next start on, `id` is the program in `folder`.
+    pub fn roll_back(&mut self, id: NodeId, folder: &Path) -> Result<()> {
+        self.node_mut(id)?.program = Cluster::builder().binaries(folder.to_owned()).program(id)?;
+        Ok(())
+    }
+
     /// Starts `id` again if it has ended by itself, as a service manager does. How it had ended.
     pub fn revive(&mut self, id: NodeId) -> Result<Option<ExitStatus>> {
         let ended = self.running_mut(id)?.ended();

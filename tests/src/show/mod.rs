@@ -14,6 +14,7 @@ pub mod mutants;
 pub mod network;
 pub mod path;
 pub mod sim;
+pub mod versions;
 pub mod whole;
 
 use std::fmt::Display;

@@ -14,16 +14,21 @@ const fn seen(name: &'static str, most: u64, broken: &'static str) -> Mutant {
     }
 }
 
-/// A fault of compaction, in runs that all have it.
-const fn of_cleaner(name: &'static str, broken: &'static str) -> Mutant {
+/// A fault that needs runs which are held to these options.
+const fn held(name: &'static str, held: &'static str, broken: &'static str) -> Mutant {
     Mutant {
         name,
         judge: Judge::Seeds {
             most: MANY,
-            held: "--only cleaner-crash,isolate",
+            held,
             broken,
         },
     }
+}
+
+/// A fault of compaction, in runs that all have it.
+const fn of_cleaner(name: &'static str, broken: &'static str) -> Mutant {
+    held(name, "--only cleaner-crash,isolate", broken)
 }
 
 /// A fault that a test sees; `package` and `program` as in `cargo test -p PACKAGE --test PROGRAM`.
@@ -187,6 +192,21 @@ pub const ALL: &[Mutant] = &[
     seen("aborted_offsets_count", FEW, "no aborted read"),
     seen("aborted_not_indexed_again", FEW, "no aborted read"),
     seen("stable_past_open_transaction", FEW, "no aborted read"),
+    held(
+        "finalised_past_old_broker",
+        "--only upgrade",
+        "every registered broker can read the metadata",
+    ),
+    held(
+        "written_below_its_level",
+        "--only upgrade",
+        "every registered broker can read the metadata",
+    ),
+    held(
+        "unclean_takes_the_first",
+        "--only lose-in-sync",
+        "the best log is elected",
+    ),
     tested(
         "two_changes_at_once",
         QUORUM,
