@@ -151,12 +151,9 @@ fn an_unclean_election_is_counted_once_and_the_log_names_its_partition() {
     wait::until_equal("it is counted", LIMIT, 1.0, || counted(&cluster)).unwrap();
 
     cluster.term(only).unwrap();
-    assert!(
-        cluster
-            .log(only)
-            .unwrap()
-            .contains("is lost partition=orders-0 leader=1")
-    );
+    let log = cluster.log(only).unwrap();
+    let told = log.lines().find(|line| line.contains("unclean leader election"));
+    assert!(told.unwrap().ends_with("partition=orders-0 leader=1"), "{log}");
     cluster.start(only).unwrap();
     assert_eq!(
         wait::until("it has replayed its log", LIMIT, || counted(&cluster)).unwrap(),
