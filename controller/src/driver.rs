@@ -19,7 +19,7 @@ use futures::stream::FuturesUnordered;
 use host::Clock;
 use metadata::dump::{DumpHeader, dump};
 use metadata::finalising::is_lowered;
-use metadata::ids::{MetadataOffset, Term};
+use metadata::ids::{BrokerId, MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::replay::Application;
@@ -47,6 +47,7 @@ pub struct Shell {
     active: watch::Sender<Option<Term>>,
     quarantine: Arc<Mutex<Option<String>>>,
     metrics: Arc<ControllerMetrics>,
+    doubted: Arc<Mutex<Vec<BrokerId>>>,
     answers: HashMap<CommandId, oneshot::Sender<Answer>>,
     next_command: u64,
     outcomes: Outcomes,
@@ -70,6 +71,8 @@ pub struct Outlets {
     pub quarantine: Arc<Mutex<Option<String>>>,
     /// What is counted.
     pub metrics: Arc<ControllerMetrics>,
+    /// Brokers against which something speaks.
+    pub doubted: Arc<Mutex<Vec<BrokerId>>>,
 }
 
 impl Shell {
@@ -84,6 +87,7 @@ impl Shell {
             active: outlets.active,
             quarantine: outlets.quarantine,
             metrics: outlets.metrics,
+            doubted: outlets.doubted,
             answers: HashMap::new(),
             next_command: 0,
             outcomes: FuturesUnordered::new(),
@@ -111,6 +115,7 @@ impl Shell {
                     self.drain(&mut committed, &mut inputs).await;
                     self.look_at_quorum().await;
                     self.step(Event::Tick).await;
+                    *self.doubted.lock() = self.driver.doubted(moment(self.clock.as_ref()));
                 }
                 next = committed.recv() => match next {
                     Some(next) => self.committed(next).await,
@@ -291,15 +296,10 @@ impl Shell {
                 tracing::info!(%term, "not active any more");
                 self.active.send_replace(None);
             }
-            Effect::Silent {
-                broker,
-                epoch,
-                silent,
-                cause,
-            } => {
-                self.metrics.silent_brokers.inc();
-                let silent_ms = silent.as_millis();
-                tracing::info!(%broker, %epoch, silent_ms, ?cause, "broker given up");
+            Effect::Silent(lapse) => {
+                self.metrics.gave_up(lapse.cause);
+                let (silent_ms, cause, evidence) = (lapse.silent.as_millis(), lapse.cause, lapse.evidence());
+                tracing::info!(broker = %lapse.broker, epoch = %lapse.epoch, silent_ms, ?cause, evidence, "broker given up");
             }
             Effect::ElectedUncleanly(survey) => {
                 self.metrics

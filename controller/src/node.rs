@@ -316,7 +316,6 @@ impl Parts<'_> {
         let published = Arc::new(Published::new(self.image.clone()));
         self.users.follow(&published);
         let history = self.history(space.clone(), published.image());
-        let quarantine = Arc::new(Mutex::new(None));
         let desk = Arc::new(Desk {
             inbox: inbox.clone(),
             published: published.clone(),
@@ -324,7 +323,8 @@ impl Parts<'_> {
             quorum: self.quorum.clone(),
             entropy: self.machine.entropy.clone(),
             clock: self.machine.clock.clone(),
-            quarantine: quarantine.clone(),
+            quarantine: Arc::default(),
+            doubted: Arc::default(),
             progress_interval: settings::progress_interval(self.settings),
             held: self.protection.held.clone(),
             denials: self.watch.metrics.denials.clone(),
@@ -334,10 +334,11 @@ impl Parts<'_> {
         gauges(&self.watch.metrics, &desk);
         self.watch.watch.works(&desk);
         let outlets = Outlets {
+            doubted: desk.doubted.clone(),
             published,
             history,
             active,
-            quarantine,
+            quarantine: desk.quarantine.clone(),
             metrics: self.watch.metrics.clone(),
         };
         let mut tasks = self.background();

@@ -353,6 +353,9 @@ pub struct StatusReply {
     /// What it can run with; empty from a release that does not say it.
     #[prost(message, repeated, tag = "16")]
     pub features: ::prost::alloc::vec::Vec<FeatureRange>,
+    /// Brokers in service whose connection to this controller broke, or of which another says that they do not answer.
+    #[prost(int32, repeated, tag = "17")]
+    pub doubted: ::prost::alloc::vec::Vec<i32>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct VoterStatus {
@@ -880,6 +883,21 @@ pub struct Heartbeat {
     /// Its replicas without a leader, and those that it leads with nobody else in sync.
     #[prost(message, repeated, tag = "9")]
     pub logs: ::prost::alloc::vec::Vec<LogReport>,
+    /// What it sees of the brokers that it watches.
+    #[prost(message, repeated, tag = "10")]
+    pub testimony: ::prost::alloc::vec::Vec<Testimony>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Testimony {
+    #[prost(int32, tag = "1")]
+    pub broker: i32,
+    #[prost(int64, tag = "2")]
+    pub epoch: i64,
+    /// Absent while it answers.
+    #[prost(uint64, optional, tag = "3")]
+    pub unanswered_ms: ::core::option::Option<u64>,
+    #[prost(bool, tag = "4")]
+    pub is_port_closed: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Directories {

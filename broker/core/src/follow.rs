@@ -281,8 +281,9 @@ impl Follower {
         if let Some(other) = active
             && self.active != active
         {
-            self.active = active;
+            let before = self.active.replace(other);
             effects.push(Effect::ActiveIs(other));
+            effects.extend(before.map(|_| Effect::ActiveChanged(other)));
         }
         effects.extend(self.publish());
         effects

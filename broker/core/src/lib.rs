@@ -32,3 +32,4 @@ mod testing;
 pub mod throttle;
 pub mod time;
 pub mod transaction;
+pub mod witness;

@@ -194,6 +194,10 @@ impl Lifecycle {
                 Vec::new()
             }
             Event::Moved(active) => self.session.move_to(active, now),
+            Event::OtherIsActive(active) => {
+                self.session.expect_to_be_with(active, now);
+                Vec::new()
+            }
             Event::Registered(epoch) => self.registered(epoch, now),
             Event::Refused(refusal) => self.refused(refusal, now),
             Event::HeartbeatAnswered(answer) => self.heartbeat_answered(answer, now),
@@ -227,24 +231,26 @@ impl Lifecycle {
             // Nothing is left that it could serve or hand over: the goodbye moves what it leads at once.
             Event::EveryDirectoryFailed => self.stop(Cause::EveryDirectoryFailed),
             Event::ShutdownAsked => self.shutdown_asked(now),
-            Event::LookedForControllers(presence) => {
-                // What was seen before there was a session again says nothing.
-                let presence = if self.is_lost() {
-                    presence
-                } else {
-                    Presence::Somebody
-                };
-                match self.search.saw(presence, now) {
-                    true => self.stop(Cause::NoControllerAnswers),
-                    false => Vec::new(),
-                }
-            }
+            Event::LookedForControllers(presence) => self.looked(presence, now),
             Event::Tick => self.expired(now),
         };
         if self.phase != Phase::Stopped {
             effects.extend(self.ask(now));
         }
         effects
+    }
+
+    fn looked(&mut self, presence: Presence, now: Moment) -> Vec<Effect> {
+        // What was seen before there was a session again says nothing.
+        let presence = if self.is_lost() {
+            presence
+        } else {
+            Presence::Somebody
+        };
+        match self.search.saw(presence, now) {
+            true => self.stop(Cause::NoControllerAnswers),
+            false => Vec::new(),
+        }
     }
 
     /// Whether it waits to be let go and has no session for that.

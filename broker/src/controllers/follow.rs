@@ -21,6 +21,7 @@ use tracing::{debug, error, info};
 
 use super::MESSAGE_BYTES_MAX;
 use super::past::Past;
+use super::told::Told;
 use crate::node::Node;
 use crate::node::stop::Reason;
 use crate::storage::event::{Event as LaneEvent, LaneHandle};
@@ -38,7 +39,9 @@ pub struct Following {
     follower: Follower,
     lanes: Vec<LaneHandle>,
     lane_count: NonZeroUsize,
-    applied: UnboundedSender<MetadataOffset>,
+    session: UnboundedSender<Told>,
+    /// Who was followed last.
+    followed: String,
     sender: UnboundedSender<Incoming>,
     incoming: UnboundedReceiver<Incoming>,
     stream: Option<JoinHandle<()>>,
@@ -46,12 +49,12 @@ pub struct Following {
 }
 
 impl Following {
-    /// A follower that has not begun. `applied` is told how far every lane is.
+    /// A follower that has not begun. The session is told how far every lane is, and who is active.
     pub fn new(
         node: Arc<Node>,
         follower: Follower,
         lanes: Vec<LaneHandle>,
-        applied: UnboundedSender<MetadataOffset>,
+        session: UnboundedSender<Told>,
     ) -> Following {
         let (sender, incoming) = unbounded_channel();
         let lane_count = NonZeroUsize::new(lanes.len()).expect("there is a lane at least");
@@ -60,7 +63,8 @@ impl Following {
             follower,
             lanes,
             lane_count,
-            applied,
+            session,
+            followed: String::new(),
             sender,
             incoming,
             stream: None,
@@ -107,9 +111,10 @@ impl Following {
             // Whoever listens lives as long as the node.
             Effect::Applied(offset) => {
                 self.node.applied(offset);
-                let _ = self.applied.send(offset);
+                let _ = self.session.send(Told::Applied(offset));
             }
             Effect::ActiveIs(active) => debug!(%active, "active controller"),
+            Effect::ActiveChanged(active) => drop(self.session.send(Told::OtherIsActive(active))),
             Effect::LineageDiffers { held } => {
                 error!(
                     next_offset = held.next_offset.0,
@@ -143,8 +148,9 @@ impl Following {
             followed: followed_by(&self.node),
             history: false,
         };
+        let address = node.controllers.any_but(&self.followed);
+        self.followed.clone_from(&address);
         self.stream = Some(tokio::spawn(async move {
-            let address = node.controllers.any();
             if let Err(status) = read_stream(&node, &address, stream, request, &sender).await {
                 debug!(%address, %status, "metadata stream ended");
                 if status.code() == tonic::Code::FailedPrecondition {

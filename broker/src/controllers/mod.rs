@@ -11,6 +11,7 @@ mod presence;
 pub mod session;
 mod silence;
 pub mod status;
+pub mod told;
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -95,6 +96,17 @@ impl Controllers {
     /// Some controller, each in turn: for what any of them can answer.
     pub fn any(&self) -> String {
         self.in_turn(&mut self.state.lock())
+    }
+
+    /// The same, but not this one again if there is another: it may have fallen silent.
+    pub fn any_but(&self, last: &str) -> String {
+        let mut state = self.state.lock();
+        let next = self.in_turn(&mut state);
+        if next == last {
+            self.in_turn(&mut state)
+        } else {
+            next
+        }
     }
 
     fn in_turn(&self, state: &mut State) -> String {
@@ -221,6 +233,16 @@ mod tests {
         assert_eq!(controllers.candidate(), "c:1");
         controllers.unlearn("c:1", None);
         assert_eq!([controllers.candidate(), controllers.candidate()], ["c:2", "c:1"]);
+    }
+
+    /// Those who ask share the turns, so the one that had just been left for its silence could be next again.
+    #[test]
+    fn the_one_that_was_left_is_not_the_next() {
+        let controllers = controllers();
+        assert_eq!(
+            [controllers.any_but("c:1"), controllers.any_but("c:1")],
+            ["c:2", "c:2"]
+        );
     }
 
     #[test]

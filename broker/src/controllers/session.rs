@@ -14,6 +14,7 @@ use broker_core::log_reports;
 use metadata::feature::Need;
 use metadata::ids::{BrokerEpoch, ControllerId, DirectoryId, IncarnationId, MetadataOffset};
 use metadata::image::Image;
+use metadata::testimony::Testimony;
 use millrace_proto::v1::session_client::SessionClient;
 use millrace_proto::v1::{self, RefusalKind, broker_says::Says, controller_says};
 use tokio::sync::mpsc::{Sender, UnboundedReceiver, UnboundedSender, channel, unbounded_channel};
@@ -24,6 +25,7 @@ use tracing::{debug, info, warn};
 
 use super::MESSAGE_BYTES_MAX;
 use super::follow::followed_by;
+use super::told::Told;
 use crate::node::Node;
 
 /// Words that may wait to be sent; one question is open at a time, and a goodbye may follow it.
@@ -41,21 +43,6 @@ pub enum Life {
     Serving,
     /// Close the logs and end.
     Ended(Cause),
-}
-
-/// What the node tells its session.
-#[derive(Clone, Debug)]
-pub enum Told {
-    /// Every lane has applied the metadata below this.
-    Applied(MetadataOffset),
-    /// A log directory failed.
-    DirectoryFailed(DirectoryId),
-    /// These log directories, and no others, have no room.
-    DirectoriesFull(std::collections::BTreeSet<DirectoryId>),
-    /// Every log directory failed.
-    EveryDirectoryFailed,
-    /// The process is asked to stop.
-    ShutdownAsked,
 }
 
 enum Incoming {
@@ -84,6 +71,7 @@ pub struct Session {
     is_orphaned: bool,
     /// The newest image that every lane has applied.
     applied: Arc<Image>,
+    testimony: Vec<Testimony>,
 }
 
 impl Session {
@@ -106,6 +94,7 @@ impl Session {
             streams_opened: 0,
             is_orphaned: false,
             applied: Arc::default(),
+            testimony: Vec::new(),
         }
     }
 
@@ -152,6 +141,11 @@ impl Session {
                     Some(Incoming::Told(Told::DirectoryFailed(directory))) => Event::DirectoryFailed(directory),
                     Some(Incoming::Told(Told::DirectoriesFull(full))) => Event::DirectoriesFull(full),
                     Some(Incoming::Told(Told::EveryDirectoryFailed)) => Event::EveryDirectoryFailed,
+                    Some(Incoming::Told(Told::OtherIsActive(active))) => Event::OtherIsActive(active),
+                    Some(Incoming::Told(Told::Testimony { testimony, is_urgent })) => {
+                        self.testimony = testimony;
+                        if is_urgent { Event::News } else { continue }
+                    }
                     Some(Incoming::Told(Told::ShutdownAsked)) => Event::ShutdownAsked,
                     Some(Incoming::Looked(presence)) => Event::LookedForControllers(presence),
                     None => return,
@@ -312,6 +306,7 @@ impl Session {
         v1::Heartbeat {
             cordoned: is_ready.then(|| texts(node.cordoned_untold(image))),
             logs: logs.collect(),
+            testimony: self.testimony.iter().copied().map(Into::into).collect(),
             broker: self.node.id.0,
             epoch: heartbeat.epoch.0,
             applied_end: heartbeat.applied_end.map_or(-1, |offset| offset.0),

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedSender;
 
-use crate::controllers::session::Told;
+use crate::controllers::told::Told;
 use crate::storage::dirs::Dirs;
 
 /// How often a full disk is asked whether it has room again.

@@ -21,7 +21,8 @@ use super::start;
 use crate::clients::accept;
 use crate::clients::desk::Desk;
 use crate::clients::entrance::Entrance;
-use crate::controllers::session::{Life, Told};
+use crate::controllers::session::Life;
+use crate::controllers::told::Told;
 use crate::metrics::State;
 use crate::node::Node;
 use crate::node::stop::Reason;
@@ -71,6 +72,7 @@ impl Running {
         let (life, lives) = watch::channel(Life::Starting);
         let incarnation = start::session(&node, from_node, life);
         start::following(&node, &lanes, incarnation, &told);
+        start::witnessing(&node, &told);
         let housekeeping = start::housekeeping(&node, &lanes, removals);
         start::watching_directories(&node, &lanes, &told);
         essential::spawn(

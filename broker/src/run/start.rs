@@ -11,16 +11,17 @@ use broker_core::lifecycle::{Lifecycle, Timing};
 use broker_core::replica::Proposal;
 use metadata::ids::IncarnationId;
 use metadata::uuid::Uuid;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tracing::{error, warn};
 
 use super::{checkpoints, full_disks};
 use crate::controllers::follow::Following;
-use crate::controllers::session::{Life, Session, Told};
+use crate::controllers::session::{Life, Session};
+use crate::controllers::told::Told;
 use crate::node::Node;
-use crate::replication::FetchOrder;
+use crate::replication::{FetchOrder, witness};
 use crate::storage::event::{Event, LaneHandle};
 use crate::storage::lane;
 use crate::storage::shared::{Doomed, Shared};
@@ -96,19 +97,20 @@ pub fn following(
     };
     let follower = Follower::new(Some(node.known_cluster_id()), count, idle, node.now())
         .of_process(node.id, incarnation);
-    let (applied, mut offsets) = unbounded_channel();
-    let told = told.clone();
-    tokio::spawn(async move {
-        while let Some(offset) = offsets.recv().await {
-            if told.send(Told::Applied(offset)).is_err() {
-                return;
-            }
-        }
-    });
     essential::spawn(
         "metadata",
-        Following::new(Arc::clone(node), follower, lanes.to_vec(), applied).run(),
+        Following::new(Arc::clone(node), follower, lanes.to_vec(), told.clone()).run(),
     );
+}
+
+/// Starts to watch the neighbours. The session is told what to say of them.
+pub fn witnessing(node: &Arc<Node>, told: &UnboundedSender<Told>) {
+    let told = told.clone();
+    // The session has ended where nobody listens any more.
+    let testify = move |testimony, is_urgent| drop(told.send(Told::Testimony { testimony, is_urgent }));
+    if node.settings.is_witness {
+        essential::spawn("witness", witness::run(Arc::clone(node), testify));
+    }
 }
 
 /// Starts what is done from time to time.

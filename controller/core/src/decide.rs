@@ -28,6 +28,7 @@ fn by_subject(view: &View<'_>, liveness: &Liveness, command: &Command) -> Result
         Command::Heartbeat(command) => heartbeat::heartbeat(view, liveness, command),
         Command::SessionLapsed { broker, epoch }
         | Command::StreamBroken { broker, epoch }
+        | Command::WitnessedGone { broker, epoch }
         | Command::TookLeave { broker, epoch } => fencing::fence_gone(view, *broker, *epoch),
         Command::CreateTopics(command) => create_topics::create(view, command),
         Command::DeleteTopics(command) => delete_topics::delete(view, command),

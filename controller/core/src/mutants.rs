@@ -29,4 +29,8 @@ metadata::planted_faults! {
     WrittenBelowItsLevel = "written_below_its_level",
     /// An unclean election takes the first replica, whatever its log holds.
     UncleanTakesTheFirst = "unclean_takes_the_first",
+    /// The word of one broker is enough to fence another.
+    FencesOnOneWitness = "fences_on_one_witness",
+    /// Time in which the controller could not listen counts as the silence of brokers.
+    IgnoresBusyController = "ignores_busy_controller",
 }

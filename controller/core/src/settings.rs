@@ -15,6 +15,10 @@ pub struct Settings {
     pub session_timeout: Duration,
     /// `broker.session.disconnect.grace.ms`: how long a broken stream is waited for.
     pub disconnect_grace: Duration,
+    /// `broker.session.silence.ms`; `None` where witnesses do not count.
+    pub witnessed_silence: Option<Duration>,
+    /// `broker.heartbeat.interval.ms`: for so long a broker has nothing to say.
+    pub heartbeat_interval: Duration,
     /// `metadata.max.idle.interval.ms`: a no-op is written after so much silence; `None` is never.
     pub idle_interval: Option<Duration>,
     /// How long a quorum's acknowledgement makes its leader the active controller: nobody else can be elected in it.
@@ -46,6 +50,8 @@ impl Settings {
             cluster_id,
             session_timeout: config.session_timeout,
             disconnect_grace: config.disconnect_grace,
+            witnessed_silence: config.witnessed_silence,
+            heartbeat_interval: config.heartbeat_interval,
             idle_interval: config.idle_interval,
             quorum_lease: config.election.longest,
             demotion_after: config.election.longest,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use controller_core::liveness::FenceCause;
 use host::{Clock, Monotonic};
 use metadata::delta::Delta;
 use observe::{Counter, Denials, Metrics, Times, TurnedAway};
@@ -28,6 +29,8 @@ pub struct ControllerMetrics {
     pub errors: Counter,
     /// Brokers that were given up because they were silent, their stream broke, or they left without being let go.
     pub silent_brokers: Counter,
+    /// The same by evidence, in the order of [`FenceCause::ALL`].
+    by_evidence: [Counter; FenceCause::ALL.len()],
     /// How long commands wait for the driver.
     pub queue_time: Arc<Times>,
     /// How long the driver takes for one event.
@@ -99,6 +102,14 @@ impl ControllerMetrics {
                 "timedoutbrokerheartbeatcount",
                 "Brokers given up because they were silent, their stream broke, or they left without being let go.",
             ),
+            by_evidence: FenceCause::ALL.map(|cause| {
+                let help = "Brokers that this controller fenced without being asked, by evidence.";
+                metrics.counter_of(
+                    "millrace_controller_brokers_given_up_total",
+                    help,
+                    ("evidence", cause.label()),
+                )
+            }),
             queue_time: times(
                 "eventqueuetimems",
                 "How long commands wait for the driver, in milliseconds.",
@@ -116,6 +127,15 @@ impl ControllerMetrics {
             clock,
             metrics,
         })
+    }
+
+    /// A broker was fenced without having asked for it.
+    pub fn gave_up(&self, cause: FenceCause) {
+        self.silent_brokers.inc();
+        let counters = FenceCause::ALL.iter().zip(&self.by_evidence);
+        counters
+            .filter(|(it, _)| **it == cause)
+            .for_each(|(_, counter)| counter.inc());
     }
 
     /// A batch of this controller was committed. The others do not count it: a sum would be threefold, and rise with every replay.

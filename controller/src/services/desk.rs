@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Clock, Entropy};
-use metadata::ids::BrokerEpoch;
+use metadata::ids::{BrokerEpoch, BrokerId};
 use millrace_proto::v1;
 use observe::Denials;
 use parking_lot::Mutex;
@@ -33,6 +33,8 @@ pub struct Desk {
     pub clock: Arc<dyn Clock>,
     /// Why replay stopped, if it did.
     pub quarantine: Arc<Mutex<Option<String>>>,
+    /// Brokers against which something speaks.
+    pub doubted: Arc<Mutex<Vec<BrokerId>>>,
     /// How often those who follow hear something.
     pub progress_interval: Duration,
     /// The keys and certificates of this controller.

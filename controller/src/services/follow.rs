@@ -93,6 +93,7 @@ fn status(desk: &Desk) -> v1::StatusReply {
         removed,
         features: millrace_proto::convert::served_levels(),
         quarantine: desk.quarantine.lock().clone(),
+        doubted: desk.doubted.lock().iter().map(|id| id.0).collect(),
         certificate_end_ms: (desk.held.iter())
             .flat_map(|tls| tls.certificates())
             .map(|certificate| certificate.not_after)

@@ -212,6 +212,7 @@ fn heartbeat(message: v1::Heartbeat) -> Result<Command, Malformed> {
             .into_iter()
             .map(TryInto::try_into)
             .collect::<Result<_, _>>()?,
+        testimony: message.testimony.into_iter().map(Into::into).collect(),
     }))
 }
 

@@ -46,6 +46,7 @@ pub async fn desk(dir: &Path, active: watch::Receiver<Option<Term>>, space: watc
     }
     let clock = Arc::new(OsClock::new());
     Desk {
+        doubted: Arc::default(),
         denials: Arc::new(Denials::new(&Metrics::new(clock.clone()), clock.clone())),
         inbox: Inbox::new(clock.clone(), active, space).0,
         published: Arc::new(Published::new(Image::default())),

@@ -275,6 +275,7 @@ impl Parts {
         let (inbox, inputs) = Inbox::new(clock.clone(), is_active, space);
         let published = Arc::new(Published::new(image.clone()));
         let outlets = Outlets {
+            doubted: Arc::default(),
             published: published.clone(),
             history: controller::history::History::default(),
             active,

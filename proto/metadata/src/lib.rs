@@ -28,5 +28,6 @@ pub mod planted;
 pub mod principal;
 pub mod record;
 pub mod replay;
+pub mod testimony;
 pub mod uuid;
 pub mod what_if;

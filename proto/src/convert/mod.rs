@@ -5,6 +5,7 @@ mod config;
 mod endpoint;
 mod levels;
 mod logs;
+mod testimony;
 mod topic;
 
 pub use levels::{levels, levels_of_controller, served_levels};

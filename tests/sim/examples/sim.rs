@@ -42,6 +42,9 @@ struct Arguments {
     /// None of what plans drew later than everything else: what a seed did before stays what it did.
     #[arg(long, value_delimiter = ',')]
     without: Vec<String>,
+    /// A minute of trouble in which no host is lost, and no broker that runs may be given up.
+    #[arg(long)]
+    trouble: bool,
     /// Break this rule on purpose, in a build with the feature `mutants`.
     #[arg(long)]
     mutant: Option<String>,
@@ -83,6 +86,7 @@ fn limits(arguments: &Arguments) -> Result<Limits, String> {
                 .map_err(|_| "faults are numbers".to_owned())?,
         );
     }
+    limits.trouble = arguments.trouble;
     limits.safety_max = arguments.safety_ms.map(Duration::from_millis);
     let extras = arguments.without.iter().map(|name| {
         let names: Vec<&str> = Extra::ALL.iter().map(|extra| extra.name()).collect();

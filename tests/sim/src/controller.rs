@@ -131,7 +131,10 @@ impl Controller {
                 out.push(Output::Mark(Mark::ControllerDeposed));
                 self.end_sessions(at, out);
             }
-            Effect::Silent { .. } => out.push(Output::Mark(Mark::BrokerFenced)),
+            Effect::Silent(lapse) => out.extend([
+                Output::Mark(Mark::BrokerFenced),
+                Output::Fact(Fact::GivenUp(lapse)),
+            ]),
             Effect::ElectedUncleanly(survey) => out.push(Output::Fact(Fact::ElectedUncleanly(survey))),
             Effect::DecisionFailed { command, message } => {
                 self.alarm(format!("deciding {command:?} failed: {message}"), out);

@@ -28,7 +28,12 @@ pub const OF_VERSIONS: &[Mark] = &[
 ];
 
 /// Reached only in rarer runs than those of the corpus: named here so that nobody takes them for covered.
-pub const NOT_REQUIRED: &[Mark] = &[Mark::TwoQuorumLeaders, Mark::TailLost, Mark::LogBegunAnew];
+pub const NOT_REQUIRED: &[Mark] = &[
+    Mark::TwoQuorumLeaders,
+    Mark::TailLost,
+    Mark::LogBegunAnew,
+    Mark::CutOffUntilTimeout,
+];
 
 /// The names of the required marks that were not reached.
 #[must_use]

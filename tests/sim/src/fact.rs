@@ -6,6 +6,7 @@ use std::sync::Arc;
 use broker_core::offsets::Offset;
 use broker_core::transaction::Decision;
 use controller_core::command::Survey;
+use controller_core::liveness::Lapse;
 use metadata::ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, MetadataOffset, PartitionEpoch,
     PartitionId, Term, TopicId,
@@ -125,6 +126,8 @@ pub enum Grant {
 /// Something that happened.
 #[derive(Clone, Debug)]
 pub enum Fact {
+    /// The active controller fences a broker that has not asked for it.
+    GivenUp(Lapse),
     /// The active controller has committed an unclean election.
     ElectedUncleanly(Survey),
     /// What the logs held that it chose among.
@@ -486,6 +489,7 @@ impl Fact {
             Self::Truncated { by, partition, to } => {
                 format!("{by:?} cut partition {} back to {to}", partition.index)
             }
+            Self::GivenUp(lapse) => format!("broker {} is given up: {}", lapse.broker, lapse.evidence()),
             Self::ElectedUncleanly(survey) => survey.to_string(),
             Self::Alarm { by, what } => format!("{by} calls for help: {what}"),
             _ => return None,

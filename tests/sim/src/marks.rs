@@ -134,6 +134,12 @@ marks! {
     LevelLowered = "level_lowered",
     /// Something was written that only the newer release reads.
     NewRecordWritten = "new_record_written",
+    /// A broker was given up because witnesses found its port closed.
+    GivenUpForClosedPort = "given_up_for_closed_port",
+    /// Because it answered neither them nor the controller.
+    GivenUpForSilence = "given_up_for_silence",
+    /// One that served was cut off from the controller until its session lapsed.
+    CutOffUntilTimeout = "cut_off_until_timeout",
 }
 
 /// How often each was reached.

@@ -296,6 +296,8 @@ pub enum Ask {
     Verify(TransactionalId, Add),
     /// A coordinator wants a marker written.
     Mark(Marker, TopicPartition),
+    /// A witness wants any answer.
+    AnybodyThere,
 }
 
 /// The answer.
@@ -313,6 +315,8 @@ pub enum Told {
     Verified(Option<transaction::Reply>),
     /// Of a leader, for a marker.
     Marked(Result<(), Unwritten>),
+    /// To a witness: whether the port is open.
+    There(bool),
 }
 
 /// A leader's answer to a follower, for one partition.

@@ -57,6 +57,18 @@ pub enum Input {
     Wish(Wish),
 }
 
+impl Input {
+    /// A driver that was busy hears of its quorum and looks at the time before anybody has read its sockets.
+    #[must_use]
+    pub fn turn_at_a_busy_driver(&self) -> u8 {
+        match self {
+            Self::Quorum(_) => 0,
+            Self::Tick => 1,
+            _ => 2,
+        }
+    }
+}
+
 /// What a controller's own quorum member tells it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum QuorumTold {

@@ -1,6 +1,8 @@
 //! What a run does, drawn from its seed: the topology, the workload, and which faults come when. Options are swarmed: each run uses some
 //! of them, so that rare combinations come up.
 
+mod trouble;
+
 use std::time::Duration;
 
 use broker_core::transaction::Version;
@@ -70,6 +72,12 @@ pub enum FaultKind {
     Upgrade,
     /// A partition loses its followers and then its leader, and has an unclean election.
     LoseInSync,
+    /// Two hosts do not hear each other, with the broker and the controller on each.
+    CutHosts,
+    /// The driver of the active controller stands still, and its quorum does not.
+    BusyController,
+    /// Half of the brokers are restarted at once.
+    RestartHalf,
 }
 
 impl FaultKind {
@@ -103,6 +111,9 @@ impl FaultKind {
         Self::CleanerCrash,
         Self::Upgrade,
         Self::LoseInSync,
+        Self::CutHosts,
+        Self::BusyController,
+        Self::RestartHalf,
     ];
 
     /// Whether it is the wish of an operator; which of these there are is drawn by themselves.
@@ -123,6 +134,7 @@ impl FaultKind {
             Self::CleanerCrash => Some(Extra::Compaction),
             Self::Upgrade => Some(Extra::Upgrades),
             Self::LoseInSync => Some(Extra::Unclean),
+            Self::CutHosts | Self::BusyController | Self::RestartHalf => Some(Extra::Witnesses),
             _ => None,
         }
     }
@@ -159,6 +171,9 @@ impl FaultKind {
             Self::CleanerCrash => "cleaner-crash",
             Self::Upgrade => "upgrade",
             Self::LoseInSync => "lose-in-sync",
+            Self::CutHosts => "cut-hosts",
+            Self::BusyController => "busy-controller",
+            Self::RestartHalf => "restart-half",
         }
     }
 
@@ -219,6 +234,8 @@ pub enum Extra {
     Upgrades,
     /// Topics that allow unclean elections.
     Unclean,
+    /// Brokers that watch each other, and leave a controller that is replaced.
+    Witnesses,
 }
 
 impl Extra {
@@ -236,6 +253,7 @@ impl Extra {
         Self::Transactions,
         Self::Upgrades,
         Self::Unclean,
+        Self::Witnesses,
     ];
 
     /// The name on the command line.
@@ -254,6 +272,7 @@ impl Extra {
             Self::Transactions => "transactions",
             Self::Upgrades => "upgrades",
             Self::Unclean => "unclean",
+            Self::Witnesses => "witnesses",
         }
     }
 
@@ -310,6 +329,8 @@ pub struct Limits {
     pub safety_max: Option<Duration>,
     /// None of these.
     pub without: Vec<Extra>,
+    /// A minute of trouble in which no host is lost, instead of the faults of the seed.
+    pub trouble: bool,
 }
 
 /// A whole run.
@@ -361,6 +382,10 @@ pub struct Plan {
     pub upgrades: bool,
     /// Whether unclean elections are allowed; few runs do.
     pub unclean: bool,
+    /// Whether brokers watch each other.
+    pub witnesses: bool,
+    /// Whether no host is lost, so that no broker that runs may be given up.
+    pub is_trouble: bool,
     /// How the network behaves.
     pub weather: Weather,
     /// Of a thousand proposals so many are refused out of the blue.
@@ -419,6 +444,8 @@ impl Plan {
             transactions: transactions(seed, limits),
             upgrades: is_played(seed, limits, FaultKind::Upgrade, 150),
             unclean: false,
+            witnesses: !limits.without.contains(&Extra::Witnesses),
+            is_trouble: false,
             weather: weather(&mut chance),
             refused_per_mille: *chance.pick(&[0, 0, 20, 100]),
             safety: millis(chance.between(8_000, 20_000)),
@@ -428,11 +455,21 @@ impl Plan {
         if is_played(seed, limits, FaultKind::LoseInSync, 60) {
             plan.allow_unclean();
         }
-        plan.draw_faults(seed, limits);
-        if let Some(longest) = limits.safety_max {
-            plan.safety = plan.safety.min(longest);
+        match limits.trouble {
+            true => plan.draw_trouble(limits),
+            false => plan.draw_faults(seed, limits),
         }
-        plan
+        plan.shortened(limits)
+    }
+
+    fn shortened(mut self, limits: &Limits) -> Self {
+        if let Some(kept) = &limits.faults {
+            let faults = std::mem::take(&mut self.faults).into_iter().enumerate();
+            let kept = faults.filter(|(place, _)| kept.contains(place));
+            self.faults = kept.map(|(_, fault)| fault).collect();
+        }
+        self.safety = self.safety.min(limits.safety_max.unwrap_or(Duration::MAX));
+        self
     }
 
     /// Only clients that go on whatever is lost take part, and whoever is silent is given up soon.
@@ -473,14 +510,6 @@ impl Plan {
         if limits.only.is_none() {
             self.draw_extra_faults(seed, limits);
         }
-        if let Some(kept) = &limits.faults {
-            let faults = std::mem::take(&mut self.faults);
-            let kept = faults
-                .into_iter()
-                .enumerate()
-                .filter(|(place, _)| kept.contains(place));
-            self.faults = kept.map(|(_, fault)| fault).collect();
-        }
     }
 
     /// Faults of the kinds that were drawn later than everything else, behind the others: their places stay what they were.
@@ -495,6 +524,9 @@ impl Plan {
                 FaultKind::CleanerCrash => self.compaction.is_some(),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseInSync => self.unclean,
+                FaultKind::CutHosts | FaultKind::BusyController | FaultKind::RestartHalf => {
+                    chance.per_mille(150)
+                }
                 _ => chance.per_mille(500),
             };
             if !is_drawn {

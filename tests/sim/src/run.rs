@@ -127,6 +127,9 @@ pub fn command(seed: u64, limits: &Limits) -> String {
     if let Some(longest) = limits.safety_max {
         command += &format!(" --safety-ms {}", longest.as_millis());
     }
+    if limits.trouble {
+        command += " --trouble";
+    }
     if !limits.without.is_empty() {
         let names: Vec<&str> = limits.without.iter().map(|extra| extra.name()).collect();
         command += &format!(" --without {}", names.join(","));

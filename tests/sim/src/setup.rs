@@ -119,6 +119,8 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
         cluster_id: CLUSTER.to_owned(),
         session_timeout: plan.session_timeout,
         disconnect_grace: Duration::from_millis(1000),
+        witnessed_silence: plan.witnesses.then_some(Duration::from_millis(2300)),
+        heartbeat_interval: plan.heartbeat_interval,
         idle_interval: Some(IDLE_INTERVAL),
         quorum_lease: ELECTION_MIN,
         demotion_after: ELECTION_MAX,
@@ -150,6 +152,7 @@ pub fn broker_config(plan: &Plan, id: i32, levels: Ranges) -> Config {
         levels,
         controllers: controllers.collect(),
         lag_max: plan.lag_max,
+        is_witness: plan.witnesses,
         timing: Timing {
             heartbeat_interval: plan.heartbeat_interval,
             session_timeout: plan.session_timeout,

@@ -106,6 +106,15 @@ fn levels_change_while_brokers_are_rolled_and_unclean_elections_take_the_best_lo
 }
 
 #[test]
+fn no_broker_that_serves_is_given_up_in_trouble() {
+    let limits = Limits {
+        trouble: true,
+        ..Limits::default()
+    };
+    (1..5).for_each(|seed| drop(must_hold(seed, &limits)));
+}
+
+#[test]
 fn a_seed_decides_everything() {
     for seed in [3, 7, 21] {
         let (one, other) = (run(seed, &Limits::default()), run(seed, &Limits::default()));
@@ -255,6 +264,7 @@ fn an_abort_on_a_full_disk_is_told_to_readers() {
             Extra::StopAll,
             Extra::Reassign,
             Extra::Compaction,
+            Extra::Witnesses,
         ],
         ..Limits::default()
     };

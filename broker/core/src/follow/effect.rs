@@ -39,6 +39,8 @@ pub enum Effect {
     Applied(MetadataOffset),
     /// The active controller, as the followed one knows it, is another.
     ActiveIs(ControllerId),
+    /// It has taken over from one that was known: the session may still be with that one.
+    ActiveChanged(ControllerId),
     /// The history that this broker acted on is not the cluster's: a human must look.
     LineageDiffers {
         /// What was held.

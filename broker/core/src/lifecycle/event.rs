@@ -76,6 +76,8 @@ pub enum Event {
     HeartbeatAnswered(HeartbeatAnswer),
     /// The controller ended the session, being no longer active.
     Moved(Option<ControllerId>),
+    /// The metadata come with the word that another controller is active now.
+    OtherIsActive(ControllerId),
     /// Every lane has applied the metadata below this.
     Applied(MetadataOffset),
     /// Another broker waits until this one has applied that it leaves (R1.25): the controller must hear of it now, not

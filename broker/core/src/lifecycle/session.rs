@@ -12,6 +12,8 @@ const REOPEN_AFTER: Duration = Duration::from_millis(100);
 /// Where a controller names the active one, that is tried so soon: two that name each other must not be asked in a
 /// tight loop.
 const REDIRECT_AFTER: Duration = Duration::from_millis(20);
+/// A controller that is said to be replaced has so long to show that it is the successor itself.
+const PROOF_MAX: Duration = Duration::from_millis(200);
 
 /// Where the next question is asked, and when.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +25,8 @@ pub(super) struct Session {
     opened_at: Moment,
     /// Something happened that must be told at once, also if a question is open just now.
     urgent: bool,
+    /// Where to go, and when, unless an answer comes before.
+    successor: Option<(ControllerId, Moment)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,22 +62,27 @@ impl Session {
             next_at: now,
             opened_at: now,
             urgent: false,
+            successor: None,
         }
     }
 
     pub fn next_tick(&self, interval: Duration) -> Moment {
-        match self.stream {
+        let due = match self.stream {
             Stream::None { open_at, .. } => open_at,
             Stream::Opening { since } => since.after(interval),
             Stream::Idle => self.next_at,
             Stream::Asked { at, .. } => at.after(interval),
-        }
+        };
+        self.successor.map_or(due, |(_, at)| due.min(at))
     }
 
     /// Opens a stream when one is due, and gives up one whose answer is overdue: a controller that hangs must not take
     /// the broker's session with it (R1.12).
     pub fn tend(&mut self, now: Moment, interval: Duration) -> Vec<Effect> {
-        let mut effects = Vec::new();
+        let mut effects = match self.successor.take_if(|(_, at)| *at <= now) {
+            Some((active, _)) => self.move_to(Some(active), now),
+            None => Vec::new(),
+        };
         let overdue = match self.stream {
             Stream::Opening { since: at } | Stream::Asked { at, .. } => at.after(interval) <= now,
             Stream::None { .. } | Stream::Idle => false,
@@ -124,6 +133,12 @@ impl Session {
         vec![Effect::CloseSession]
     }
 
+    /// A controller that fell silent ends no session, so whoever is at the other end is asked now, and left unless it answers.
+    pub fn expect_to_be_with(&mut self, active: ControllerId, now: Moment) {
+        self.successor = Some((active, now.after(PROOF_MAX)));
+        self.ask_at_once(now);
+    }
+
     /// Whether a controller is at the other end.
     pub fn is_open(&self) -> bool {
         matches!(self.stream, Stream::Idle | Stream::Asked { .. })
@@ -147,6 +162,7 @@ impl Session {
         };
         self.stream = Stream::Idle;
         self.next_at = now;
+        self.successor = None;
         Some(Answered { offline })
     }
 

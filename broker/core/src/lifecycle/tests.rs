@@ -552,3 +552,18 @@ fn a_process_that_did_not_serve_leaves_the_mark_that_it_found_and_its_name() {
     let expected: Vec<_> = (184..200).map(process).collect();
     assert_eq!(many.unserved, expected, "the last ones");
 }
+
+/// A controller that has fallen silent ends no session, and the next heartbeat was overdue only after four seconds.
+#[test]
+fn a_controller_that_is_said_to_be_replaced_is_left_unless_it_answers() {
+    let replaced = Event::OtherIsActive(ControllerId(2));
+    let mut life = Life::running();
+    assert!(life.step(500, replaced.clone()).starts_with("heartbeat"));
+    assert_eq!(life.due(), at(700));
+    assert_eq!(life.step(700, Event::Tick), "close, open 2");
+
+    let mut life = Life::running();
+    life.step(500, replaced);
+    life.answer(510, Caught::Up, Fencing::Unfenced, Leave::NotYet);
+    assert_eq!(life.due(), at(2510));
+}

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId};
 use metadata::image::LogReport;
 use metadata::record::{Endpoint, LevelRange};
+use metadata::testimony::Testimony;
 
 /// A broker process that wants to take part.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +51,8 @@ pub struct Heartbeat {
     pub cordoned_directories: Option<Vec<DirectoryId>>,
     /// Its logs that an unclean election may come to weigh.
     pub logs: Vec<(PartitionId, LogReport)>,
+    /// What it sees of the brokers that it watches.
+    pub testimony: Vec<Testimony>,
 }
 
 /// A broker's standing after a heartbeat (R1.23).

@@ -53,6 +53,13 @@ pub enum Command {
         /// Its incarnation when it was last heard.
         epoch: BrokerEpoch,
     },
+    /// Fence a broker that other brokers miss as well.
+    WitnessedGone {
+        /// Which.
+        broker: BrokerId,
+        /// Its incarnation when it was last heard.
+        epoch: BrokerEpoch,
+    },
     /// Fence a broker that took leave without being let go.
     TookLeave {
         /// Which.

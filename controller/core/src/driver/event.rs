@@ -6,12 +6,12 @@ use bytes::Bytes;
 use metadata::batch::{MetadataBatch, Provenance};
 use metadata::codec::DecodeError;
 use metadata::delta::Delta;
-use metadata::ids::{BrokerEpoch, BrokerId, MetadataOffset, Term};
+use metadata::ids::{MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::replay::{Application, ReplayError};
 
 use crate::command::{Command, Reply, Survey};
-use crate::liveness::{FenceCause, StreamEnd, StreamId};
+use crate::liveness::{Lapse, StreamEnd, StreamId};
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::time::Moment;
@@ -144,16 +144,7 @@ pub enum Effect {
         term: Term,
     },
     /// A broker was fenced because it is not heard any more; for the log.
-    Silent {
-        /// Which.
-        broker: BrokerId,
-        /// Its incarnation.
-        epoch: BrokerEpoch,
-        /// How long it was silent.
-        silent: std::time::Duration,
-        /// Why it was given up.
-        cause: FenceCause,
-    },
+    Silent(Lapse),
     /// An unclean election was committed: count and log what it gave up.
     ElectedUncleanly(Survey),
     /// A decision failed and its command was refused: count it and log it, it is a defect.

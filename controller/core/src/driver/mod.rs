@@ -28,11 +28,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use metadata::batch::Provenance;
-use metadata::ids::{MetadataOffset, Term};
+use metadata::ids::{BrokerId, MetadataOffset, Term};
 use metadata::image::Image;
 
 use crate::command::{Command, Reply, Survey};
 use crate::liveness::{Liveness, StreamId};
+use crate::mutants::{self, Mutant};
 use crate::mutations::Debts;
 use crate::refusal::Refusal;
 use crate::requester::Requester;
@@ -51,6 +52,9 @@ const PENDING_MAX: usize = 1024;
 
 /// A tick this much later than due means that the driver did not run, and could not hear anybody.
 const LAG_MIN: Duration = Duration::from_millis(100);
+
+/// A proposal that waits longer keeps heartbeats from being answered, and so brokers from sending the next.
+const COMMIT_USUAL_MAX: Duration = Duration::from_millis(250);
 
 /// The rules of one controller, leading or not. Feed it with [`Driver::step`].
 #[derive(Debug)]
@@ -90,6 +94,7 @@ pub struct Driver {
 /// A batch on its way into the log.
 #[derive(Debug)]
 struct Proposal {
+    at: Moment,
     base_offset: MetadataOffset,
     end: MetadataOffset,
     bytes: Bytes,
@@ -213,6 +218,12 @@ impl Driver {
         &self.liveness
     }
 
+    /// Brokers in service against which something speaks, if not enough yet to fence them.
+    #[must_use]
+    pub fn doubted(&self, now: Moment) -> Vec<BrokerId> {
+        self.liveness.doubted(&self.decided, &self.settings, now)
+    }
+
     /// Why nothing is applied any more, if so.
     #[must_use]
     pub fn quarantine(&self) -> Option<&str> {
@@ -268,14 +279,7 @@ impl Driver {
     }
 
     fn tick(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let due = self
-            .last_tick
-            .map(|last| last.plus(Duration::from_millis(TICK_INTERVAL_MS)));
-        self.last_tick = Some(now.at);
-        let lag = due.map_or(Duration::ZERO, |due| now.at.since(due));
-        if lag >= LAG_MIN {
-            self.liveness.driver_lagged(lag, now.at);
-        }
+        self.notice_own_delay(now.at);
         self.retries.tick(now.at);
         self.demote_when_lapsed(now.at, effects);
         if self.quarantine.is_some() || !self.role.can_decide(now.at, self.settings.quorum_lease) {
@@ -287,6 +291,26 @@ impl Driver {
         let is_idle = |interval| now.at.since(self.last_proposal) >= interval;
         if self.role.stage() == Some(Stage::Active) && self.settings.idle_interval.is_some_and(is_idle) {
             self.propose_idle(now, effects);
+        }
+    }
+
+    /// Time in which this controller did not listen, or did not answer, says nothing about brokers.
+    fn notice_own_delay(&mut self, now: Moment) {
+        let passed = self
+            .last_tick
+            .replace(now)
+            .map_or(Duration::ZERO, |last| now.since(last));
+        if mutants::is_selected(Mutant::IgnoresBusyController) {
+            return;
+        }
+        let lag = passed.saturating_sub(Duration::from_millis(TICK_INTERVAL_MS));
+        let is_overdue = |proposal: &Proposal| now.since(proposal.at) > COMMIT_USUAL_MAX;
+        if lag >= LAG_MIN {
+            self.liveness.driver_lagged(lag, now);
+        } else if self.pending.front().is_some_and(is_overdue)
+            || !self.role.can_decide(now, self.settings.quorum_lease)
+        {
+            self.liveness.answers_were_held(passed);
         }
     }
 }

@@ -100,28 +100,15 @@ impl Driver {
     /// Fences every broker that is not heard any more, each on what fencing the ones before has left.
     pub(super) fn fence_silent(&mut self, now: Now, effects: &mut Vec<Effect>) {
         for lapse in self.liveness.sweep(&self.decided, &self.settings, now.at) {
-            let (broker, epoch, silent, cause) = (lapse.broker, lapse.epoch, lapse.silent, lapse.cause);
-            let (command, reason) = match cause {
-                FenceCause::SessionLapsed => (
-                    Command::SessionLapsed { broker, epoch },
-                    "no heartbeat for broker.session.timeout.ms",
-                ),
-                FenceCause::StreamBroken => (
-                    Command::StreamBroken { broker, epoch },
-                    "the connection to the controller broke, as when a process is killed",
-                ),
-                FenceCause::TookLeave => (
-                    Command::TookLeave { broker, epoch },
-                    "ended without a controlled shutdown",
-                ),
+            let (broker, epoch) = (lapse.broker, lapse.epoch);
+            let command = match lapse.cause {
+                FenceCause::SessionLapsed => Command::SessionLapsed { broker, epoch },
+                FenceCause::StreamBroken => Command::StreamBroken { broker, epoch },
+                FenceCause::TookLeave => Command::TookLeave { broker, epoch },
+                FenceCause::ClosedPort | FenceCause::Silence => Command::WitnessedGone { broker, epoch },
             };
-            if self.order(now, &command, reason.to_owned(), effects).is_some() {
-                effects.push(Effect::Silent {
-                    broker,
-                    epoch,
-                    silent,
-                    cause,
-                });
+            if self.order(now, &command, lapse.evidence(), effects).is_some() {
+                effects.push(Effect::Silent(lapse));
             }
         }
     }

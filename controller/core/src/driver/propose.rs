@@ -117,8 +117,7 @@ impl Driver {
         let (broker, epoch) = (heartbeat.broker, heartbeat.epoch);
         self.liveness
             .observe(broker, epoch, heartbeat.applied_end, asked.arrived);
-        self.liveness
-            .note_full(broker, epoch, &heartbeat.full_directories);
+        self.liveness.note_news(heartbeat);
         self.liveness.logs.note(broker, epoch, &heartbeat.logs);
         if let Some(stream) = asked.stream {
             self.liveness.heard_on(stream, broker, epoch, asked.arrived);
@@ -243,6 +242,7 @@ impl Driver {
                 batch: bytes.clone(),
             });
             self.pending.push_back(Proposal {
+                at: now.at,
                 base_offset,
                 end: batch.end_offset(),
                 bytes,

@@ -18,6 +18,8 @@ fn settings() -> Settings {
         cluster_id: "stories".to_owned(),
         session_timeout: Duration::from_secs(9),
         disconnect_grace: Duration::from_secs(1),
+        witnessed_silence: None,
+        heartbeat_interval: Duration::from_secs(2),
         idle_interval: None,
         quorum_lease: Duration::from_millis(150),
         demotion_after: Duration::from_millis(300),

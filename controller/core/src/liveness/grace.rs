@@ -1,7 +1,7 @@
 //! When a broken session stream is enough to fence a broker, long before its session timeout.
 //!
 //! A stream that the peer closed without a goodbye most often means a process that died. It is taken for that only
-//! where nothing speaks against it; in doubt the full session timeout counts.
+//! where nothing speaks against it; in doubt [`super::witnesses`] must agree, or the full session timeout counts.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

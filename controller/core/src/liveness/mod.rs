@@ -6,6 +6,7 @@
 mod grace;
 mod logs;
 mod session;
+mod witnesses;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,10 +14,12 @@ use std::time::Duration;
 use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset};
 use metadata::image::Image;
 
+use crate::command::Heartbeat;
 use crate::settings::Settings;
 use crate::time::Moment;
 use grace::Breaks;
 use session::{Line, Session};
+use witnesses::Hearing;
 
 pub use logs::Logs;
 pub use session::{FenceCause, Lapse, StreamEnd, StreamId};
@@ -85,15 +88,18 @@ impl Liveness {
         }
         session.last_contact = session.last_contact.max(arrived);
         session.applied_end = applied_end.or(session.applied_end);
+        (session.excused, session.is_spared) = (Duration::ZERO, false);
         if matches!(session.line, Line::Goodbye | Line::Awaited) {
             session.line = Line::Unknown;
         }
     }
 
-    /// Which log directories of a broker have no room now.
-    pub fn note_full(&mut self, broker: BrokerId, epoch: BrokerEpoch, full: &[DirectoryId]) {
-        if let Some(session) = self.sessions.get_mut(&broker).filter(|it| it.epoch == epoch) {
-            full.clone_into(&mut session.full);
+    /// What a heartbeat says of the disks of its broker, and of other brokers.
+    pub fn note_news(&mut self, heartbeat: &Heartbeat) {
+        let session = self.sessions.get_mut(&heartbeat.broker);
+        if let Some(session) = session.filter(|it| it.epoch == heartbeat.epoch) {
+            session.full.clone_from(&heartbeat.full_directories);
+            session.testimony.clone_from(&heartbeat.testimony);
         }
     }
 
@@ -165,7 +171,7 @@ impl Liveness {
             Line::Goodbye => Hold::Free,
             Line::Awaited if silent >= settings.disconnect_grace => Hold::StreamBroken,
             Line::Awaited => Hold::Live,
-            Line::Broken { .. } | Line::BrokenAndWaitedFor => Hold::StreamBroken,
+            Line::Broken { .. } | Line::BrokenAndWaitedFor { .. } => Hold::StreamBroken,
             Line::Unknown | Line::Open { .. } => Hold::Live,
         }
     }
@@ -219,6 +225,31 @@ impl Liveness {
         }
     }
 
+    /// The controller kept answers waiting for a while, and a broker asks one question at a time.
+    pub fn answers_were_held(&mut self, time: Duration) {
+        for session in self.sessions.values_mut() {
+            session.excused += time;
+        }
+    }
+
+    /// Brokers in service against which something speaks, if not enough yet.
+    #[must_use]
+    pub fn doubted(&self, image: &Image, settings: &Settings, now: Moment) -> Vec<BrokerId> {
+        let hearing = Hearing::of(&self.sessions, image, settings, now);
+        let is_doubted = |id: BrokerId, session: &Session| {
+            let is_broken = matches!(
+                session.line,
+                Line::Broken { .. } | Line::BrokenAndWaitedFor { .. }
+            );
+            session.is_in_service(id, image) && (is_broken || hearing.is_doubted(id))
+        };
+        let doubted = self
+            .sessions
+            .iter()
+            .filter(|(id, session)| is_doubted(**id, session));
+        doubted.map(|(id, _)| *id).collect()
+    }
+
     /// Brokers that must be fenced now, the most silent first; brokers that are fenced already only lose their
     /// session (R1.30, R1.31).
     pub fn sweep(&mut self, image: &Image, settings: &Settings, now: Moment) -> Vec<Lapse> {
@@ -229,8 +260,13 @@ impl Liveness {
             .filter(|(_, session)| now.since(session.last_contact) > settings.session_timeout)
             .map(|(id, session)| session.lapse(*id, now, FenceCause::SessionLapsed))
             .collect();
-        lapses.extend(self.broken_past_grace(image, settings, now));
+        let hearing = Hearing::of(&self.sessions, image, settings, now);
+        lapses.extend(self.broken_past_grace(&hearing, image, settings, now));
         lapses.extend(self.took_leave(settings, now));
+        // One at a time: what its fence costs is judged on what the one before has left.
+        if lapses.is_empty() {
+            lapses.extend(hearing.next_gone(&mut self.sessions, image, settings, now));
+        }
         let is_unfenced = |lapse: &Lapse| {
             let registration = image.brokers.get(&lapse.broker);
             registration.is_some_and(|broker| broker.epoch == lapse.epoch && !broker.fenced)
@@ -245,7 +281,13 @@ impl Liveness {
         lapses
     }
 
-    fn broken_past_grace(&mut self, image: &Image, settings: &Settings, now: Moment) -> Vec<Lapse> {
+    fn broken_past_grace(
+        &mut self,
+        hearing: &Hearing,
+        image: &Image,
+        settings: &Settings,
+        now: Moment,
+    ) -> Vec<Lapse> {
         let mut lapses = Vec::new();
         for (id, session) in &mut self.sessions {
             let Line::Broken { at, .. } = session.line else {
@@ -255,11 +297,11 @@ impl Liveness {
             if now.since(at) < settings.disconnect_grace || silent > settings.session_timeout {
                 continue;
             }
-            if self.breaks.justify(*id, session, image, settings, now) {
+            if !hearing.denies_crash(*id) && self.breaks.justify(*id, session, image, settings, now) {
                 lapses.push(session.lapse(*id, now, FenceCause::StreamBroken));
                 self.breaks.note_fenced(*id, now);
             } else {
-                session.line = Line::BrokenAndWaitedFor;
+                session.line = Line::BrokenAndWaitedFor { at };
             }
         }
         lapses

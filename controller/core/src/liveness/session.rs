@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset};
+use metadata::image::Image;
+use metadata::testimony::Testimony;
 
 use crate::time::Moment;
 
@@ -30,10 +32,37 @@ pub enum FenceCause {
     StreamBroken,
     /// It took leave without being let go.
     TookLeave,
+    /// It has no stream, and witnesses find its port closed.
+    ClosedPort,
+    /// Neither witnesses nor the controller hear it.
+    Silence,
+}
+
+impl FenceCause {
+    /// All of them.
+    pub const ALL: [Self; 5] = [
+        Self::SessionLapsed,
+        Self::StreamBroken,
+        Self::TookLeave,
+        Self::ClosedPort,
+        Self::Silence,
+    ];
+
+    /// As the label of a metric.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::SessionLapsed => "session_timeout",
+            Self::StreamBroken => "broken_connection",
+            Self::TookLeave => "goodbye",
+            Self::ClosedPort => "closed_port",
+            Self::Silence => "silence",
+        }
+    }
 }
 
 /// A broker that must be fenced.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lapse {
     /// Which.
     pub broker: BrokerId,
@@ -43,6 +72,30 @@ pub struct Lapse {
     pub silent: Duration,
     /// Why it is given up.
     pub cause: FenceCause,
+    /// On whose word, if on that of other brokers.
+    pub witnesses: Vec<BrokerId>,
+}
+
+impl Lapse {
+    /// Why, for people.
+    #[must_use]
+    pub fn evidence(&self) -> String {
+        let witnesses: Vec<String> = self.witnesses.iter().map(ToString::to_string).collect();
+        let witnesses = witnesses.join(", ");
+        match self.cause {
+            FenceCause::SessionLapsed => "no heartbeat for broker.session.timeout.ms".into(),
+            FenceCause::StreamBroken => {
+                "the connection to the controller broke, as when a process is killed".into()
+            }
+            FenceCause::TookLeave => "ended without a controlled shutdown".into(),
+            FenceCause::ClosedPort => {
+                format!("no connection to the controller, and brokers {witnesses} find its port closed")
+            }
+            FenceCause::Silence => {
+                format!("no heartbeat, and no answer to brokers {witnesses} for broker.session.silence.ms")
+            }
+        }
+    }
 }
 
 /// What is known of one incarnation.
@@ -57,6 +110,12 @@ pub(super) struct Session {
     pub(super) line: Line,
     /// Its log directories that have no room, as it said last.
     pub(super) full: Vec<DirectoryId>,
+    /// What it sees of other brokers, as it said last.
+    pub(super) testimony: Vec<Testimony>,
+    /// For so long since the last contact the controller kept answers waiting.
+    pub(super) excused: Duration,
+    /// Witnesses are not listened to until it is heard again: fencing it early could lose records.
+    pub(super) is_spared: bool,
 }
 
 /// The session stream.
@@ -75,8 +134,10 @@ pub(super) enum Line {
         at: Moment,
         opened: Moment,
     },
-    /// Nothing follows from the break but the full timeout.
-    BrokenAndWaitedFor,
+    /// Nothing follows from the break alone.
+    BrokenAndWaitedFor {
+        at: Moment,
+    },
     /// The broker took leave.
     Goodbye,
 }
@@ -90,7 +151,16 @@ impl Session {
             shutdown_end: None,
             line: Line::Unknown,
             full: Vec::new(),
+            testimony: Vec::new(),
+            excused: Duration::ZERO,
+            is_spared: false,
         }
+    }
+
+    /// Whether it is the session of the registered process of a broker that is not fenced.
+    pub(super) fn is_in_service(&self, broker: BrokerId, image: &Image) -> bool {
+        let registration = image.brokers.get(&broker);
+        registration.is_some_and(|it| it.epoch == self.epoch && !it.fenced)
     }
 
     pub(super) fn lapse(&self, broker: BrokerId, now: Moment, cause: FenceCause) -> Lapse {
@@ -99,6 +169,7 @@ impl Session {
             epoch: self.epoch,
             silent: now.since(self.last_contact),
             cause,
+            witnesses: Vec::new(),
         }
     }
 }

@@ -6,6 +6,7 @@
 mod access;
 mod elections;
 mod levels;
+mod witnesses;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -192,6 +193,7 @@ impl Player {
             "preview" => self.preview(line),
             "log" => self.log(line),
             "reports" => self.reports(line),
+            "sees" => self.sees(line),
             "finalise" => self.finalise(line),
             "elect-preferred" => self.ask(Command::ElectPreferredLeaders),
             "silence" => {
@@ -758,15 +760,10 @@ fn notice(effect: &Effect) -> String {
     match effect {
         Effect::Activated { .. } => "activated".to_owned(),
         Effect::Deposed { .. } => "deposed".to_owned(),
-        Effect::Silent {
-            broker,
-            silent,
-            cause,
-            ..
-        } => format!(
-            "broker {broker} is given up: {cause:?} after {} ms",
-            silent.as_millis()
-        ),
+        Effect::Silent(lapse) => {
+            let (broker, cause, silent) = (lapse.broker, lapse.cause, lapse.silent.as_millis());
+            format!("broker {broker} is given up: {cause:?} after {silent} ms")
+        }
         Effect::ElectedUncleanly(survey) => format!("unclean: {survey}"),
         other => format!("{other:?}"),
     }

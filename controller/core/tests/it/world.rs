@@ -20,10 +20,13 @@ use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataO
 use metadata::image::{Image, LogReach, LogReport};
 use metadata::record::{Endpoint, Record, SecurityProtocol};
 use metadata::replay::Application;
+use metadata::testimony::{Doubt, Sign, Testimony};
 use metadata::uuid::Uuid;
 
 /// How often a broker of the test says that it lives.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
+/// The same while it misses another.
+const HURRIED_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The settings of a test, with some keys of the controller's file.
 pub fn settings(keys: &[(&str, &str)]) -> Settings {
@@ -51,6 +54,8 @@ pub struct Process {
     pub stream: Option<StreamId>,
     /// Where its logs end, and what it knows to be committed. Of others it says nothing, as an older release does.
     pub logs: BTreeMap<PartitionId, (LogReach, i64)>,
+    /// What it sees of others: how they do not answer, and since when.
+    sees: BTreeMap<BrokerId, Option<(Sign, Duration)>>,
     next_beat: Duration,
 }
 
@@ -340,6 +345,7 @@ impl World {
             beats: true,
             stream: Some(stream),
             logs: BTreeMap::new(),
+            sees: BTreeMap::new(),
             next_beat: self.now + HEARTBEAT_INTERVAL,
         };
         self.processes.insert(broker, process);
@@ -372,7 +378,29 @@ impl World {
             full_directories: Vec::new(),
             cordoned_directories: None,
             logs: logs.collect(),
+            testimony: self.testimony(broker),
         }
+    }
+
+    /// From now on a broker gets answers from another, or does not in this way. It says so at once.
+    pub fn sees(&mut self, witness: BrokerId, other: BrokerId, sign: Option<Sign>) {
+        let process = self.processes.get_mut(&witness).unwrap();
+        process.sees.insert(other, sign.map(|sign| (sign, self.now)));
+        process.next_beat = self.now;
+    }
+
+    fn testimony(&self, witness: BrokerId) -> Vec<Testimony> {
+        let doubt = |(sign, since): (Sign, Duration)| Doubt {
+            sign,
+            lasts: self.now - since,
+        };
+        let seen = self.processes[&witness].sees.iter();
+        seen.map(|(broker, seen)| Testimony {
+            broker: *broker,
+            epoch: self.processes[broker].epoch,
+            doubt: seen.map(doubt),
+        })
+        .collect()
     }
 
     pub fn beat(&mut self, heartbeat: Heartbeat) -> Result<Reply, Refusal> {
@@ -429,7 +457,14 @@ impl World {
             .map(|(id, _)| *id)
             .collect();
         for id in due {
-            self.processes.get_mut(&id).unwrap().next_beat = self.now + HEARTBEAT_INTERVAL;
+            let process = self.processes.get_mut(&id).unwrap();
+            let doubts = process.sees.values().any(Option::is_some);
+            process.next_beat = self.now
+                + if doubts {
+                    HURRIED_INTERVAL
+                } else {
+                    HEARTBEAT_INTERVAL
+                };
             let mut heartbeat = self.heartbeat(id);
             // A plain life sign: what the broker is stays what it is.
             heartbeat.want_fence = self.image().brokers.get(&id).is_none_or(|broker| broker.fenced);

@@ -50,6 +50,8 @@ pub struct BrokerSettings {
     pub heartbeat_interval: Duration,
     /// `broker.session.timeout.ms`.
     pub session_timeout: Duration,
+    /// `broker.session.witnesses.enable`.
+    pub is_witness: bool,
     /// `initial.broker.registration.timeout.ms`.
     pub registration_timeout: Duration,
     /// Limits on connections and requests.
@@ -174,6 +176,7 @@ impl BrokerSettings {
             log_dirs: cordonable_log_dirs(config, &mut errors),
             heartbeat_interval: positive_millis(config, "broker.heartbeat.interval.ms", &mut errors),
             session_timeout: positive_millis(config, "broker.session.timeout.ms", &mut errors),
+            is_witness: config.truth("broker.session.witnesses.enable"),
             registration_timeout: positive_millis(
                 config,
                 "initial.broker.registration.timeout.ms",

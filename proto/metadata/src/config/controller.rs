@@ -61,6 +61,8 @@ pub struct ControllerSettings {
     pub session_timeout: Duration,
     /// `broker.session.disconnect.grace.ms`.
     pub disconnect_grace: Duration,
+    /// `broker.session.silence.ms`; `None` where `broker.session.witnesses.enable` is off.
+    pub witnessed_silence: Option<Duration>,
     /// `metadata.max.idle.interval.ms`; `None` is never.
     pub idle_interval: Option<Duration>,
     /// `leader.imbalance.check.interval.seconds`; `None` where `auto.leader.rebalance.enable` is false.
@@ -143,6 +145,8 @@ impl ControllerSettings {
             heartbeat_interval: positive_millis(config, "broker.heartbeat.interval.ms", &mut errors),
             session_timeout: positive_millis(config, "broker.session.timeout.ms", &mut errors),
             disconnect_grace: config.millis("broker.session.disconnect.grace.ms"),
+            witnessed_silence: (config.truth("broker.session.witnesses.enable"))
+                .then(|| config.millis("broker.session.silence.ms")),
             idle_interval: nonzero(config.millis("metadata.max.idle.interval.ms")),
             rebalance_interval: config.truth("auto.leader.rebalance.enable").then(|| {
                 let seconds = config.integer("leader.imbalance.check.interval.seconds");

@@ -131,6 +131,9 @@ impl Broker {
         match (self.errands.remove(&call), told) {
             // Late, or repeated.
             (None, _) => {}
+            (Some(Errand::Watch(neighbour, asked_at)), told) => {
+                self.neighbour_answered(at, (neighbour, asked_at), told.as_ref(), out);
+            }
             (Some(Errand::Fetch(leader, request)), Some(Told::Fetch(answers))) => {
                 self.fetched(at, leader, request, answers, out);
             }

@@ -48,6 +48,7 @@ impl Broker {
                         .filter_map(|id| Some((id, self.hosted.get(&id)?.report())))
                         .collect(),
                     cordoned_directories: None,
+                    testimony: self.testimony.clone(),
                     broker: self.config.me,
                     epoch: heartbeat.epoch,
                     applied_end: heartbeat.applied_end,

@@ -71,6 +71,10 @@ impl Broker {
                     }
                 }
                 Effect::ActiveIs(active) => self.active = Some(active),
+                Effect::ActiveChanged(active) if self.config.is_witness => {
+                    self.live(at, lifecycle::Event::OtherIsActive(active), out);
+                }
+                Effect::ActiveChanged(_) => {}
                 Effect::LineageDiffers { held } => {
                     self.alarm(format!("the lineage differs from {held:?}"), out);
                 }
@@ -91,6 +95,9 @@ impl Broker {
             let due = self.lanes_free_at[lane].max(at.world) + self.chance.span(Duration::ZERO, LANE_MAX);
             self.lanes_free_at[lane] = due;
             self.later.put(due, Later::Lane(lane, Arc::clone(after)));
+        }
+        if self.config.is_witness {
+            self.witness.watch(after);
         }
         self.look_at_held(at, out);
     }

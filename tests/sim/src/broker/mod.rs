@@ -22,6 +22,7 @@ mod transaction_log;
 mod transactions;
 mod turns;
 mod waits;
+mod witnessing;
 
 pub use self::hosted::reach;
 
@@ -41,9 +42,11 @@ use broker_core::proposals::Proposals;
 use broker_core::replica::Assignment;
 use broker_core::time::Moment;
 use broker_core::transaction::{Marked, Marker};
+use broker_core::witness::Witness;
 use host::{SimDisk, WallMs};
 use metadata::ids::{BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
+use metadata::testimony::Testimony;
 use metadata::uuid::Uuid;
 use partition_log::{
     CleanerLimits, Cleaning, DirOwner, Guard, LogConfig, LogDirError, Replacement, SyncJob, TopicPartition,
@@ -74,6 +77,8 @@ pub struct Config {
     pub controllers: Vec<ControllerId>,
     /// `replica.lag.time.max.ms`.
     pub lag_max: Duration,
+    /// Whether it watches its neighbours, and leaves a controller that is replaced.
+    pub is_witness: bool,
     /// The times of its life.
     pub timing: lifecycle::Timing,
     /// `metadata.max.idle.interval.ms`.
@@ -140,6 +145,8 @@ pub struct Broker {
     lifecycle: Lifecycle,
     last_epoch: Option<BrokerEpoch>,
     follower: Follower,
+    witness: Witness,
+    testimony: Vec<Testimony>,
     /// The image that each lane has carried out.
     lanes: Vec<Arc<Image>>,
     /// The last one that all of them had.
@@ -212,6 +219,8 @@ impl Broker {
             broker: config.me,
             boot,
         };
+        let cluster = Some(CLUSTER.to_owned());
+        let follower = Follower::new(cluster, lanes, config.idle_interval, Moment::START);
         Ok(Self {
             groups: (config.groups.clone()).map(|it| Groups::new(it, &format!("{incarnation:?}"))),
             incarnation,
@@ -223,13 +232,9 @@ impl Broker {
             told_full: BTreeSet::new(),
             lifecycle: Lifecycle::new(config.timing, Moment::START),
             last_epoch: None,
-            follower: Follower::new(
-                Some(CLUSTER.to_owned()),
-                lanes,
-                config.idle_interval,
-                Moment::START,
-            )
-            .of_process(config.me, id),
+            witness: Witness::new(config.me, config.timing.session_timeout, Moment::START),
+            testimony: Vec::new(),
+            follower: follower.of_process(config.me, id),
             lanes: vec![Arc::default(); lanes.get()],
             applied: Arc::default(),
             lanes_free_at: vec![now; lanes.get()],

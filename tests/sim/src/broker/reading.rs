@@ -103,6 +103,7 @@ impl Broker {
                 self.transaction_asked(at, Asker::Leader(call), Request::Add(id, add), out)
             }
             Ask::Mark(marker, partition) => self.marker_asked(at, call, marker, &partition, out),
+            Ask::AnybodyThere => out.push(Output::Answer(call, self.is_there())),
             Ask::Command(_) => {}
         }
     }

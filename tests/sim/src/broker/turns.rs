@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use broker_core::{follow, lifecycle};
+use broker_core::{follow, lifecycle, witness};
 use metadata::ids::PartitionId;
 
 use super::hosted::Hosted;
@@ -54,6 +54,9 @@ impl Broker {
         }
         if self.follower.next_tick() <= now {
             self.follow_metadata(at, follow::Event::Tick, out);
+        }
+        if self.witness.next_tick().is_some_and(|due| due <= now) {
+            self.bear_witness(at, witness::Event::Tick, out);
         }
         let is_due = |hosted: &Hosted| hosted.replica.next_tick().is_some_and(|due| due <= now);
         let due: Vec<PartitionId> = self
@@ -117,6 +120,7 @@ impl Process for Broker {
         }
         let moments = [
             self.lifecycle.next_tick(),
+            self.witness.next_tick(),
             Some(self.follower.next_tick()),
             self.hosted
                 .values()

@@ -10,6 +10,7 @@ use broker_core::pipeline::{self, Pipeline};
 use broker_core::replica::Proposal;
 use broker_core::time::Moment;
 use broker_core::transaction::{TopicPartition, TransactionalId};
+use broker_core::witness::Neighbour;
 use bytes::Bytes;
 use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionId};
 use partition_log::Guard;
@@ -23,6 +24,8 @@ pub(super) enum Errand {
     LeaderStart(BrokerId, PartitionId, LeaderEpoch),
     InSync(Vec<Proposal>),
     ProducerIds,
+    /// Of a witness, and when it went out.
+    Watch(Neighbour, Duration),
     /// For a request that will write with this guard.
     Verify(Place, Guard),
     /// For the post of this leadership.

@@ -62,6 +62,7 @@ impl World {
             | FaultKind::Isolate
             | FaultKind::CutControllers
             | FaultKind::CutBrokers
+            | FaultKind::CutHosts
             | FaultKind::LapseLease => {
                 let links = self.links_of(fault);
                 links.iter().for_each(|(from, to)| self.network.cut(*from, *to));
@@ -100,6 +101,8 @@ impl World {
             FaultKind::CleanerCrash => self.rest_cleaner(broker),
             FaultKind::Upgrade => Some(self.upgrade(fault)),
             FaultKind::LoseInSync => self.lose_in_sync(fault),
+            FaultKind::BusyController => self.keep_controller_busy(fault),
+            FaultKind::RestartHalf => self.restart_half(fault),
         }
     }
 
@@ -138,6 +141,7 @@ impl World {
             | FaultKind::Isolate
             | FaultKind::CutControllers
             | FaultKind::CutBrokers
+            | FaultKind::CutHosts
             | FaultKind::LapseLease => {
                 for (from, to) in self.links_of(fault) {
                     self.network.mend(from, to);
@@ -196,7 +200,7 @@ impl World {
     }
 
     /// The links that a fault cuts, one way each.
-    fn links_of(&self, fault: Fault) -> Vec<(NodeId, NodeId)> {
+    pub(super) fn links_of(&self, fault: Fault) -> Vec<(NodeId, NodeId)> {
         let (nodes, node) = (self.nodes(), self.node_of(fault.dice));
         let broker = NodeId::Broker(self.broker_of(fault.dice));
         let both = |one: NodeId, others: Vec<NodeId>| -> Vec<(NodeId, NodeId)> {
@@ -225,6 +229,7 @@ impl World {
                 let brokers: Vec<NodeId> = self.brokers.keys().map(|id| NodeId::Broker(*id)).collect();
                 both(broker, vec![pick(&brokers)])
             }
+            FaultKind::CutHosts => self.links_between_hosts(fault.dice),
             // Any controller: the one that leads at the beginning may not lead at the end.
             FaultKind::LapseLease => both(pick(&controllers()), controllers()),
             _ => Vec::new(),
@@ -469,6 +474,7 @@ impl World {
     pub(super) fn notice(&mut self, fact: &Fact) {
         match fact {
             Fact::Committed { image, .. } => self.notice_image(image),
+            Fact::GivenUp(lapse) => self.notice_given_up(lapse),
             Fact::ElectedUncleanly(survey) => {
                 if let Some(last_known) = self.gave_up.get(&survey.id).copied() {
                     self.notice_election(survey, last_known);

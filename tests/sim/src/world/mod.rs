@@ -14,6 +14,7 @@ mod rot;
 mod steps;
 mod stopping;
 mod transacting;
+mod troubling;
 mod upgrading;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -80,6 +81,8 @@ struct Slot<P> {
     boot: u32,
     process: Option<P>,
     paused_until: Duration,
+    /// Until when only the driver of a controller stands still.
+    busy_until: Duration,
     /// What came while it stood still, in order.
     stalled: VecDeque<Input>,
     /// The earliest tick that is put down.
@@ -440,7 +443,11 @@ impl World {
 
     fn quorum_round(&mut self) {
         let (network, controllers, now) = (&self.network, &self.controllers, self.now);
-        let runs = |id: &i32| controllers.get(id).is_some_and(|slot| slot.paused_until <= now);
+        let runs = |id: &i32| {
+            controllers
+                .get(id)
+                .is_some_and(|slot| slot.paused_until <= now.max(slot.busy_until))
+        };
         let reach = |from, to| {
             runs(&from) && runs(&to) && network.reaches(NodeId::Controller(from), NodeId::Controller(to))
         };
@@ -674,6 +681,7 @@ impl<P> Slot<P> {
             boot: 0,
             process: None,
             paused_until: Duration::ZERO,
+            busy_until: Duration::ZERO,
             stalled: VecDeque::new(),
             tick_at: None,
             wall_offset_ms: 0,
@@ -713,6 +721,11 @@ fn take<P>(slot: Option<&mut Slot<P>>, boot: u32, now: Duration, input: Input) -
 fn resumed<P>(slot: Option<&mut Slot<P>>, boot: u32, now: Duration) -> (Duration, VecDeque<Input>) {
     match slot {
         Some(slot) if slot.boot == boot && slot.paused_until <= now => {
+            if slot.busy_until == slot.paused_until {
+                slot.stalled
+                    .make_contiguous()
+                    .sort_by_key(Input::turn_at_a_busy_driver);
+            }
             (slot.paused_until, std::mem::take(&mut slot.stalled))
         }
         Some(slot) if slot.boot == boot => (slot.paused_until, VecDeque::new()),

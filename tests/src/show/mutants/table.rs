@@ -225,6 +225,16 @@ pub const ALL: &[Mutant] = &[
         "seeds_keep_every_law",
         "committed is durable",
     ),
+    held(
+        "fences_on_one_witness",
+        "--trouble",
+        "no broker that serves is given up",
+    ),
+    held(
+        "ignores_busy_controller",
+        "--trouble",
+        "no broker that serves is given up",
+    ),
     tested(
         "truncate_to_wrong_epoch",
         FOLLOWER,

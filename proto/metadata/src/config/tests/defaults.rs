@@ -59,6 +59,8 @@ fn every_key_of_the_facts_is_known_and_none_is_lost() {
     let of_millrace = [
         "allow.everyone.if.no.acl.found",
         "broker.session.disconnect.grace.ms",
+        "broker.session.silence.ms",
+        "broker.session.witnesses.enable",
         "cluster.id",
         "controller.listener.trusted.network",
         "initial.feature.levels",

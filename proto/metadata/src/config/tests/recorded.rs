@@ -136,6 +136,8 @@ fn a_topic_a_broker_and_the_default_of_all_are_described_as_recorded() {
         "log.retention.hours",
         "log.retention.minutes",
         "broker.session.disconnect.grace.ms",
+        "broker.session.silence.ms",
+        "broker.session.witnesses.enable",
         "cluster.id",
         "controller.listener.trusted.network",
         "initial.feature.levels",

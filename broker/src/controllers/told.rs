@@ -1,0 +1,30 @@
+//! What the parts of a node tell its session with the controller.
+
+use std::collections::BTreeSet;
+
+use metadata::ids::{ControllerId, DirectoryId, MetadataOffset};
+use metadata::testimony::Testimony;
+
+/// What the node tells its session.
+#[derive(Clone, Debug)]
+pub enum Told {
+    /// Every lane has applied the metadata below this.
+    Applied(MetadataOffset),
+    /// A log directory failed.
+    DirectoryFailed(DirectoryId),
+    /// These log directories, and no others, have no room.
+    DirectoriesFull(BTreeSet<DirectoryId>),
+    /// Every log directory failed.
+    EveryDirectoryFailed,
+    /// Another controller is active now.
+    OtherIsActive(ControllerId),
+    /// What heartbeats are to say of other brokers.
+    Testimony {
+        /// All of it.
+        testimony: Vec<Testimony>,
+        /// The next one is to go at once.
+        is_urgent: bool,
+    },
+    /// The process is asked to stop.
+    ShutdownAsked,
+}

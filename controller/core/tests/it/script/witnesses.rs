@@ -1,0 +1,23 @@
+//! What scripts say about brokers that watch each other.
+
+use metadata::ids::BrokerId;
+use metadata::testimony::Sign;
+
+use super::{Line, Player};
+
+impl Player {
+    /// `sees BROKER answering|silent|closed by=WITNESS,…`: what their heartbeats say of it from now on.
+    pub(super) fn sees(&mut self, line: &Line<'_>) -> Option<String> {
+        let sign = match line.words[1] {
+            "answering" => None,
+            "silent" => Some(Sign::Silence),
+            "closed" => Some(Sign::ClosedPort),
+            other => panic!("nobody is seen as {other}"),
+        };
+        for witness in line.pairs["by"].split(',') {
+            self.world
+                .sees(BrokerId(witness.parse().unwrap()), line.broker(), sign);
+        }
+        None
+    }
+}

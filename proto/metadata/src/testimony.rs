@@ -1,0 +1,34 @@
+//! What brokers see of each other, as their heartbeats tell the controller. It is never in the log.
+
+use std::time::Duration;
+
+use crate::ids::{BrokerEpoch, BrokerId};
+
+/// What a witness says of a broker that has answered it before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Testimony {
+    /// Of which.
+    pub broker: BrokerId,
+    /// Of which incarnation.
+    pub epoch: BrokerEpoch,
+    /// Absent while it answers.
+    pub doubt: Option<Doubt>,
+}
+
+/// A broker does not answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Doubt {
+    /// How it does not.
+    pub sign: Sign,
+    /// For so long at least. Time in which the witness itself stood still is not counted.
+    pub lasts: Duration,
+}
+
+/// How a broker does not answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sign {
+    /// New connections to its port are refused, or closed at once: the host is there and the process is not.
+    ClosedPort,
+    /// Nothing comes back.
+    Silence,
+}
