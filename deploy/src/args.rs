@@ -10,6 +10,7 @@ use crate::commands::certificates::args::CertificatesCommand;
 use crate::commands::config::ConfigCommand;
 use crate::commands::consume::args::ConsumeArgs;
 use crate::commands::controller::ControllerCommand;
+use crate::commands::drill::args::DrillArgs;
 use crate::commands::explain::ExplainArgs;
 use crate::commands::features::FeaturesCommand;
 use crate::commands::group::GroupCommand;
@@ -156,6 +157,8 @@ pub enum Command {
     },
     /// Measure throughput, latency and the brokers' CPU; `bench compare` beside Apache Kafka.
     Bench(BenchArgs),
+    /// Take nodes away under load, bring them back, and report what it cost and whether every record is there.
+    Drill(DrillArgs),
     /// Print every configuration key: what is served, refused and without effect.
     Keys,
     /// Print the completion script of a shell.

@@ -7,7 +7,7 @@ use clap::CommandFactory as _;
 
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
-    acl, bench, broker, certificates, config, consume, controller, explain, features, group, keys,
+    acl, bench, broker, certificates, config, consume, controller, drill, explain, features, group, keys,
     kubernetes, metadata, partition, produce, ready, segment, status, topic, transaction, up,
 };
 use crate::outcome::Failure;
@@ -81,6 +81,7 @@ async fn carry_out(command: &Command, style: Style) -> Result<(), Failure> {
         Command::Status(args) => status::run(args, style).await,
         Command::Ready { node } => ready::run(node, style).await,
         Command::Bench(args) => bench::run(args, style).await,
+        Command::Drill(args) => drill::run(args, style).await,
         Command::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(*shell, &mut Cli::command(), "millrace", &mut script);

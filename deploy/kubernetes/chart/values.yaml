@@ -66,6 +66,10 @@ scaleDown:
     requests: {cpu: 10m, memory: 16Mi}
     limits: {cpu: 500m, memory: 512Mi}
 
+# A pod in which `millrace drill --pods` is run. It may create and delete pods of the namespace, also such that see the
+# processes of their machine: turn it off again afterwards.
+drills: false
+
 placement:
   # No two brokers on one machine, nor two controllers; with false that is only preferred.
   onePerMachine: true

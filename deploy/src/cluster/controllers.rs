@@ -9,7 +9,7 @@ use hyper_util::rt::TokioIo;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::{StatusReply, StatusRequest};
 use net::Patience;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Uri};
 use tower::service_fn;
 
@@ -43,6 +43,25 @@ pub async fn ask_the_rest(access: &Access, answers: &mut Answers) {
     }
     let more = statuses(&access.to(rest)).await;
     answers.extend(more.into_iter().filter(|(_, answer)| answer.is_ok()));
+}
+
+/// Asks one how it is, again and again over one connection, and waits for it while it is away.
+pub async fn keep_asking(
+    address: Address,
+    access: Access,
+    every: Duration,
+    mut hear: impl FnMut(StatusReply),
+) {
+    loop {
+        if let Ok(channel) = channel(&address, access.clone(), TIMEOUT).await {
+            let mut client = MetadataClient::new(channel);
+            while let Ok(Ok(reply)) = timeout(TIMEOUT, client.status(StatusRequest {})).await {
+                hear(reply.into_inner());
+                sleep(every).await;
+            }
+        }
+        sleep(every).await;
+    }
 }
 
 async fn status_of(address: &Address, access: Access) -> Result<StatusReply, String> {

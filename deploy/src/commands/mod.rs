@@ -8,6 +8,7 @@ pub mod certificates;
 pub mod config;
 pub mod consume;
 pub mod controller;
+pub mod drill;
 pub mod explain;
 pub mod features;
 pub mod group;

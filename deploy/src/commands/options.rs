@@ -72,7 +72,15 @@ impl AtControllers {
     /// # Errors
     /// When none answers.
     pub async fn quorum(&self) -> Result<Quorum, Failure> {
-        Quorum::find(&self.bootstrap.access()?, all(&self.controllers)).await
+        self.quorum_by(&self.bootstrap.access()?).await
+    }
+
+    /// The same where the way to the brokers was found otherwise.
+    ///
+    /// # Errors
+    /// When none answers.
+    pub async fn quorum_by(&self, access: &Access) -> Result<Quorum, Failure> {
+        Quorum::find(access, all(&self.controllers)).await
     }
 }
 

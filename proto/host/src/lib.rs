@@ -36,7 +36,7 @@ pub use memory::memory_granted;
 pub use os_disk::OsDisk;
 pub use private_file::{give_to, replace_private_file};
 pub use process::{ProcessUsage, give_way, ignores_signal, usage_of_this_process, without_huge_pages};
-pub use processes::{Process, listening};
+pub use processes::{Launch, Process, listening};
 pub use replaced::{FileMark, read_marked};
 pub use settings::{CONFIG_FILE_BYTES_MAX, environment, read_config_file, variable};
 pub use sim_disk::{Change, SimDisk, SyncFault};

@@ -1,6 +1,8 @@
 //! The processes of this machine, as far as this user may look into them.
 
+use std::ffi::{OsStr, OsString};
 use std::fs;
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -9,6 +11,19 @@ use crate::process::{processor_time, resident_bytes};
 /// A process, which may have ended since: every answer is then none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Process(u32);
+
+/// What begins a process again. It has no `Debug`: variables may be secrets.
+#[derive(Clone)]
+pub struct Launch {
+    /// Its program.
+    pub program: PathBuf,
+    /// What follows the name of that.
+    pub arguments: Vec<OsString>,
+    /// Its environment.
+    pub variables: Vec<(OsString, OsString)>,
+    /// Where it works.
+    pub folder: PathBuf,
+}
 
 impl Process {
     /// Those that run.
@@ -58,6 +73,36 @@ impl Process {
         Some((time, memory))
     }
 
+    /// How it was begun.
+    pub fn launch(self) -> Option<Launch> {
+        let words = |name| -> Option<Vec<OsString>> {
+            let bytes = fs::read(self.place(name)).ok()?;
+            let words = bytes
+                .strip_suffix(&[0])
+                .into_iter()
+                .flat_map(|all| all.split(|byte| *byte == 0));
+            Some(words.map(|word| OsStr::from_bytes(word).to_owned()).collect())
+        };
+        let variable = |line: OsString| {
+            let (name, value) = line
+                .as_bytes()
+                .split_at(line.as_bytes().iter().position(|byte| *byte == b'=')?);
+            Some((
+                OsStr::from_bytes(name).to_owned(),
+                OsStr::from_bytes(&value[1..]).to_owned(),
+            ))
+        };
+        // A program that was built anew since is the one that is there now.
+        let program = fs::read_link(self.place("exe")).ok()?.into_os_string().into_vec();
+        let program = program.strip_suffix(b" (deleted)").unwrap_or(&program);
+        Some(Launch {
+            program: OsStr::from_bytes(program).into(),
+            arguments: words("cmdline")?.into_iter().skip(1).collect(),
+            variables: words("environ")?.into_iter().filter_map(variable).collect(),
+            folder: fs::read_link(self.place("cwd")).ok()?,
+        })
+    }
+
     fn place(self, name: &str) -> PathBuf {
         PathBuf::from(format!("/proc/{}/{name}", self.0))
     }
@@ -90,6 +135,10 @@ mod tests {
         let own = Process::of(std::process::id());
         assert!(Process::all().contains(&own));
         assert!(1 << 20 < own.spent().unwrap().1);
+        let launch = own.launch().unwrap();
+        assert_eq!(launch.program, std::env::current_exe().unwrap());
+        assert_eq!(launch.arguments, std::env::args_os().skip(1).collect::<Vec<_>>());
+        assert_eq!(launch.variables, std::env::vars_os().collect::<Vec<_>>());
     }
 
     #[test]

@@ -17,11 +17,11 @@ mod report;
 mod schedule;
 mod sealed;
 mod target;
-mod topic;
 mod write;
 
 use host::Process;
 
+use crate::cluster::scratch;
 use crate::outcome::Failure;
 use crate::terminal::{Style, say, say_json};
 use crate::typed::all;
@@ -48,13 +48,10 @@ async fn one(args: &RunArgs, style: Style) -> Result<(), Failure> {
         shape: args.shape.clone(),
     };
     let access = args.at.access()?;
-    let name = topic::ensure(
-        &access,
-        args.topic.as_deref(),
-        args.partitions,
-        args.replication_factor,
-    )
-    .await?;
+    let name = match &args.topic {
+        Some(name) => name.clone(),
+        None => scratch::create(&access, "bench", args.partitions, args.replication_factor).await?,
+    };
     let watched = match (args.metrics.is_empty(), args.pids.is_empty()) {
         (false, _) => Watched::Metrics(all(&args.metrics)),
         (true, false) => Watched::Processes(all(&args.pids).into_iter().map(Process::of).collect()),
@@ -62,7 +59,7 @@ async fn one(args: &RunArgs, style: Style) -> Result<(), Failure> {
     };
     let measured = load::run(&access, &name, &load, &watched).await;
     if args.topic.is_none() {
-        topic::delete(&access, &name).await?;
+        scratch::delete(&access, &name).await?;
     }
     let measured: Measured = measured?;
     match style {

@@ -1,4 +1,4 @@
-//! Kubernetes' API, as a pod reaches it with its service account. Three verbs on five kinds are not worth a client library that
+//! Kubernetes' API, as a pod reaches it with its service account. Four verbs on five kinds are not worth a client library that
 //! is larger than the broker.
 //!
 //! Must not: show what is sent or answered, beyond the reason of a refusal: Secrets pass here.
@@ -93,6 +93,13 @@ impl InCluster {
         })
     }
 
+    /// Deletes an object, if it is there.
+    pub async fn delete(&self, kind: &str, name: &str) -> Result<(), String> {
+        self.ask(Method::DELETE, kind, &named(name), String::new())
+            .await
+            .map(drop)
+    }
+
     /// `rest` follows the path of the kind. Nothing where what is asked for is not there.
     async fn ask(
         &self,
@@ -130,7 +137,7 @@ impl InCluster {
         let object = serde_json::from_slice::<Value>(answer.body());
         match answer.status() {
             status if status.is_success() => object.map(Some).map_err(|error| failed(&error)),
-            StatusCode::NOT_FOUND if method == Method::GET => Ok(None),
+            StatusCode::NOT_FOUND if [Method::GET, Method::DELETE].contains(&method) => Ok(None),
             status => {
                 let object = object.unwrap_or_default();
                 Err(failed(&format!(

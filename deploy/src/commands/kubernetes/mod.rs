@@ -1,13 +1,15 @@
 //! `millrace kubernetes`: the little that manifests cannot say themselves, in an image without a shell. Nodes know nothing of it,
 //! and never speak to Kubernetes.
 //!
-//! `api` asks Kubernetes, `places` reads its answers; `locate` runs before a node, `scale` beside it, `secrets` beside the cluster.
+//! `api` asks Kubernetes, `places` reads its answers; `locate` runs before a node, `scale` beside it, `secrets` beside the cluster,
+//! `signal` for a drill.
 
-mod api;
+pub(crate) mod api;
 mod locate;
 mod places;
 mod scale;
 mod secrets;
+mod signal;
 #[cfg(test)]
 mod tests;
 
@@ -31,6 +33,10 @@ pub enum KubernetesCommand {
     Scale(scale::ScaleArgs),
     /// Wait until `scale` in this pod lets the node go.
     Leave,
+    /// Stay until told to stop, as the pod in which drills are run.
+    Stay,
+    /// Kill or stop the node of a pod on this machine, for a drill.
+    Signal(signal::SignalArgs),
     /// Give the top of a volume to a user, where the storage does not heed fsGroup.
     Own {
         /// Where it is mounted.
@@ -71,6 +77,11 @@ pub async fn run(command: &KubernetesCommand) -> Result<(), Failure> {
                 () = interrupt.next() => Ok(()),
             }
         }
+        KubernetesCommand::Stay => {
+            interrupt.next().await;
+            Ok(())
+        }
+        KubernetesCommand::Signal(args) => signal::run(args, &mut interrupt).await,
         KubernetesCommand::Own { volume, user } => {
             // Storage that refuses it may be writable all the same, and the node says so if it is not.
             if let Err(error) = host::give_to(volume, *user) {

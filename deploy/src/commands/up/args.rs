@@ -6,6 +6,11 @@ use clap::Args;
 
 use crate::commands::options::pair;
 
+/// Where everything is kept unless somebody says it.
+pub const DIR: &str = "./millrace-data";
+/// What is held there while the command runs.
+pub const LOCK: &str = "up.lock";
+
 /// Options of `up`.
 #[derive(Clone, Debug, Args)]
 pub struct UpArgs {
@@ -17,7 +22,7 @@ pub struct UpArgs {
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=99))]
     pub brokers: u8,
     /// Where everything is kept.
-    #[arg(long, value_name = "DIR", default_value = "./millrace-data")]
+    #[arg(long, value_name = "DIR", default_value = DIR)]
     pub dir: PathBuf,
     /// Port of the first broker; the other brokers and then the controllers follow, then as many for their metrics, and with
     /// --secure one of each broker for logins with a password.

@@ -5,12 +5,14 @@
 use std::os::fd::OwnedFd;
 
 use host::Process;
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::io::retry_on_intr;
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
 use super::plan::{Node, Plan};
 
 /// What a node locks in its data directory.
-const LOCK: &str = ".lock";
+pub const LOCK: &str = ".lock";
 
 /// A process that runs as a node.
 #[derive(Debug)]
@@ -53,4 +55,13 @@ pub fn handle(pid: u32) -> std::io::Result<OwnedFd> {
     let pid = i32::try_from(pid).ok().and_then(Pid::from_raw);
     let pid = pid.ok_or_else(|| std::io::Error::other("no process id"))?;
     Ok(pidfd_open(pid, PidfdFlags::empty())?)
+}
+
+/// Blocks until the process of a [`handle`] has ended.
+///
+/// # Errors
+/// When it cannot be waited for.
+pub fn await_end(handle: &OwnedFd) -> rustix::io::Result<()> {
+    let mut awaited = [PollFd::new(handle, PollFlags::IN)];
+    retry_on_intr(|| poll(&mut awaited, None)).map(drop)
 }

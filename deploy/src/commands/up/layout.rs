@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use host::{Disk, Entropy, LockGuard, OsClock, OsDisk, OsEntropy, replace_file, replace_private_file};
 use metadata::config::{Warning, parse_properties, render_property};
 
-use super::args::UpArgs;
+use super::args::{LOCK, UpArgs};
 use super::found::{self, Found};
 use super::plan::{FIRST_START_KEYS, Node, Plan, Role};
 use super::{protection, user};
@@ -65,7 +65,7 @@ pub fn open(args: &UpArgs) -> Result<Layout, Failure> {
     let warnings = trial.check(&host::environment()).map_err(Failure::Usage)?;
     let shown = dir.display().to_string();
     // Where nobody ever ran, a refusal leaves nothing behind, not even a lock.
-    let lock_path = dir.join("up.lock");
+    let lock_path = dir.join(LOCK);
     if !disk
         .exists(&lock_path)
         .map_err(|error| at_start(&shown, &error))?

@@ -3,9 +3,9 @@
 //! Nothing is begun before everything that can be checked is checked; what was begun is stopped in order.
 
 pub mod args;
-mod found;
+pub(crate) mod found;
 mod layout;
-mod nodes;
+pub(crate) mod nodes;
 pub(crate) mod orphans;
 pub(crate) mod password;
 pub(crate) mod plan;

@@ -8,9 +8,7 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 
 use host::{Disk, File, OpenHow, OsDisk};
-use rustix::event::{PollFd, PollFlags, poll};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
-use rustix::io::retry_on_intr;
 use rustix::process::{Signal, pidfd_send_signal};
 use tokio::process::Command;
 use tokio::sync::mpsc;
@@ -130,8 +128,7 @@ impl Nodes {
             let ended = self.ended.clone();
             // Detached: a node that stays does not hold this command up.
             std::thread::spawn(move || {
-                let mut awaited = [PollFd::new(&*handle, PollFlags::IN)];
-                let how = match retry_on_intr(|| poll(&mut awaited, None)) {
+                let how = match found::await_end(&handle) {
                     Ok(_) => "begun by hand".to_owned(),
                     Err(error) => error.to_string(),
                 };
@@ -220,7 +217,7 @@ fn begin(node: &Node, program: &Path) -> std::io::Result<tokio::process::Child> 
 }
 
 /// A file as the output of a process that writes behind what stands there.
-fn appending(file: &dyn File) -> std::io::Result<Stdio> {
+pub fn appending(file: &dyn File) -> std::io::Result<Stdio> {
     let descriptor = file
         .as_fd()
         .ok_or_else(|| std::io::Error::other("a log needs a descriptor"))?;

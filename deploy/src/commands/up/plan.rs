@@ -1,7 +1,7 @@
 //! Which nodes there are, where they listen, and what each is told. Decides and writes nothing.
 
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use metadata::config::{
     BrokerSettings, ConfigError, ControllerSettings, NodeConfig, NodeId, Secret, Warning, environment_name,
@@ -21,6 +21,16 @@ const CONTROLLERS_FROM: i32 = 101;
 
 /// The client of a protected cluster whose certificate is made with those of the nodes.
 pub const OPERATOR: &str = "operator";
+
+/// Where a node writes, beside its configuration.
+pub const LOG: &str = "node.log";
+
+const CERTIFICATES: &str = "certificates";
+
+/// What the operator's clients are told in a protected cluster with this directory.
+pub fn client_properties_in(dir: &Path) -> PathBuf {
+    dir.join(CERTIFICATES).join(OPERATOR).join("client.properties")
+}
 
 /// Who decides who may do what.
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -113,7 +123,7 @@ impl Node {
 
     /// What it says.
     pub fn log_path(&self) -> PathBuf {
-        self.dir.join("node.log")
+        self.dir.join(LOG)
     }
 }
 
@@ -179,7 +189,7 @@ impl Plan {
             dir: dir.clone(),
             cluster_id,
             nodes,
-            certificates: args.secure.then(|| dir.join("certificates")),
+            certificates: args.secure.then(|| dir.join(CERTIFICATES)),
             password: None,
             sets: args.sets.clone(),
         })
@@ -213,8 +223,9 @@ impl Plan {
 
     /// What clients are told to reach a protected cluster, a file for `--command-config`.
     pub fn client_properties(&self) -> Option<PathBuf> {
-        let folder = self.certificates.as_ref()?.join(OPERATOR);
-        Some(folder.join("client.properties"))
+        self.certificates
+            .as_ref()
+            .map(|_| client_properties_in(&self.dir))
     }
 
     /// What a command line needs besides an address, to be pasted into a shell.

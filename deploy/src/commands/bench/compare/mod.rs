@@ -15,7 +15,7 @@ use host::{Disk as _, OsDisk};
 
 use super::args::{CompareArgs, ShapeArgs};
 use super::load::{self, Load, Measured};
-use super::topic;
+use crate::cluster::scratch;
 use crate::outcome::Failure;
 use crate::terminal::table::counted;
 use crate::terminal::{Style, say, say_json, tell};
@@ -155,9 +155,9 @@ async fn one(
         rate,
         shape: shape.clone(),
     };
-    let name = topic::ensure(&running.access, None, PARTITIONS, i16::from(cell.setup.nodes)).await?;
+    let name = scratch::create(&running.access, "bench", PARTITIONS, i16::from(cell.setup.nodes)).await?;
     let measured = load::run(&running.access, &name, &load, &running.brokers).await?;
-    topic::delete(&running.access, &name).await?;
+    scratch::delete(&running.access, &name).await?;
     Ok((load, measured))
 }
 

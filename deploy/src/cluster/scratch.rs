@@ -7,31 +7,28 @@ use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
 use wire::messages::delete_topics::DeleteTopicState;
 use wire::messages::{CreateTopicsRequest, DeleteTopicsRequest};
 
-use crate::cluster::Cluster;
-use crate::cluster::access::Access;
-use crate::cluster::again::{Again, PAUSE};
-use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse;
+use super::Cluster;
+use super::access::Access;
+use super::again::{Again, PAUSE};
+use super::client::Client;
+use super::refusal::refuse;
 use crate::outcome::Failure;
 
 /// How long a topic may take to be made, and then to be in sync.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// A topic of this name, which must exist, or a new one.
+/// A new topic for a command, named after it.
 ///
 /// # Errors
 /// When it cannot be made, or its replicas do not come in sync.
-pub async fn ensure(
+pub async fn create(
     access: &Access,
-    name: Option<&str>,
+    command: &str,
     partitions: i32,
     replication_factor: i16,
 ) -> Result<String, Failure> {
-    if let Some(name) = name {
-        return Ok(name.to_owned());
-    }
     let clock = OsClock::new();
-    let name = format!("millrace-bench-{}", clock.wall());
+    let name = format!("millrace-{command}-{}", clock.wall());
     // What is deleted should give its disk back at once, also where that takes a minute by default.
     let config = |key: &str, value: &str| CreatableTopicConfig {
         name: key.to_owned(),

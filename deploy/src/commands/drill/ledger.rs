@@ -1,0 +1,172 @@
+//! What was acknowledged when, and what is found of it afterwards.
+//!
+//! The records of a partition are numbered from 0, so each belongs at the offset of its number.
+
+use std::time::Duration;
+
+use serde::Serialize;
+
+/// The acknowledgements of every partition, in order and by the time since the load began. Each stands for one batch.
+#[derive(Clone, Debug)]
+pub struct Ledger {
+    partitions: Vec<Vec<Duration>>,
+    batch_records: u32,
+}
+
+/// What a reader found.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Account {
+    pub acknowledged: u64,
+    /// Acknowledged, and not there.
+    pub lost: u64,
+    /// There more than once.
+    pub doubled: u64,
+    /// Behind a later one.
+    pub out_of_order: u64,
+    /// Never sent.
+    pub foreign: u64,
+}
+
+impl Ledger {
+    pub fn new(partitions: usize, batch_records: u32) -> Self {
+        Self {
+            partitions: vec![Vec::new(); partitions],
+            batch_records,
+        }
+    }
+
+    pub fn note(&mut self, partition: usize, at: Duration) {
+        self.partitions[partition].push(at);
+    }
+
+    /// When the last partition had its first acknowledgement from this moment on.
+    pub fn all_written_since(&self, from: Duration) -> Option<Duration> {
+        let first = |acks: &Vec<Duration>| acks.get(acks.partition_point(|at| *at < from)).copied();
+        self.partitions
+            .iter()
+            .try_fold(from, |latest, acks| Some(latest.max(first(acks)?)))
+    }
+
+    /// The longest time without an acknowledgement that lasted at some moment between these two, and its partition. One that
+    /// goes on counts up to the second.
+    pub fn longest_gap(&self, from: Duration, to: Duration) -> (Duration, usize) {
+        let of = |acks: &Vec<Duration>| {
+            let (first, end) = (
+                acks.partition_point(|at| *at <= from),
+                acks.partition_point(|at| *at <= to),
+            );
+            let mut last = first.checked_sub(1).map_or(Duration::ZERO, |before| acks[before]);
+            let gaps = acks[first..end].iter().chain([&to]);
+            gaps.map(|at| at.saturating_sub(std::mem::replace(&mut last, *at)))
+                .max()
+                .unwrap_or_default()
+        };
+        self.partitions.iter().map(of).zip(0..).max().unwrap_or_default()
+    }
+
+    /// How many records were acknowledged from one moment to just before another.
+    pub fn records_between(&self, from: Duration, to: Duration) -> u64 {
+        let below = |acks: &[Duration], end| acks.partition_point(|at| *at < end);
+        let batches: usize = self
+            .partitions
+            .iter()
+            .map(|acks| below(acks, to) - below(acks, from))
+            .sum();
+        batches as u64 * u64::from(self.batch_records)
+    }
+
+    /// How many records of a partition.
+    pub fn acknowledged(&self, partition: usize) -> usize {
+        self.partitions[partition].len() * self.batch_records as usize
+    }
+
+    /// Adds a partition to an account, by the numbers of its records as they were read. One more batch may have been sent.
+    pub fn settle(&self, partition: usize, read: &[Option<u64>], account: &mut Account) {
+        let (acknowledged, batch) = (self.acknowledged(partition), self.batch_records as usize);
+        let (mut is_there, mut highest) = (vec![false; acknowledged + batch], 0);
+        for number in read {
+            let number = number.and_then(|number| usize::try_from(number).ok());
+            let Some(number) = number.filter(|number| *number < is_there.len()) else {
+                account.foreign += 1;
+                continue;
+            };
+            if std::mem::replace(&mut is_there[number], true) {
+                account.doubled += 1;
+            } else if number < highest {
+                account.out_of_order += 1;
+            }
+            highest = highest.max(number);
+        }
+        account.acknowledged += acknowledged as u64;
+        account.lost += is_there[..acknowledged]
+            .iter()
+            .filter(|is_there| !**is_there)
+            .count() as u64;
+    }
+}
+
+impl Account {
+    /// Everything acknowledged is there, once and in order.
+    pub fn is_whole(&self) -> bool {
+        self.lost + self.doubled + self.out_of_order + self.foreign == 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn ms(millis: u64) -> Duration {
+        Duration::from_millis(millis)
+    }
+
+    /// Two partitions with an acknowledgement every 10 ms for a second; the second has none from 200 to 700.
+    fn ledger() -> Ledger {
+        let mut ledger = Ledger::new(2, 2);
+        for at in (10..=1000).step_by(10) {
+            ledger.note(0, ms(at));
+            if !(201..700).contains(&at) {
+                ledger.note(1, ms(at));
+            }
+        }
+        ledger
+    }
+
+    #[test]
+    fn a_busy_partition_does_not_hide_a_silent_one_and_a_gap_counts_from_its_beginning() {
+        let ledger = ledger();
+        assert_eq!(ledger.longest_gap(ms(300), ms(900)), (ms(500), 1));
+        assert_eq!(ledger.longest_gap(ms(450), ms(450)), (ms(250), 1));
+        assert_eq!(ledger.longest_gap(ms(700), ms(900)).0, ms(10));
+        assert_eq!(ledger.all_written_since(ms(300)), Some(ms(700)));
+        assert_eq!(ledger.all_written_since(ms(1001)), None);
+        assert_eq!(ledger.records_between(ms(300), ms(400)), 20);
+    }
+
+    #[test]
+    fn what_is_lost_doubled_out_of_order_or_foreign_is_found() {
+        let mut ledger = Ledger::new(1, 2);
+        (1..=2).for_each(|at| ledger.note(0, ms(at)));
+        let found = |read: &[u64]| {
+            let mut it = Account::default();
+            ledger.settle(0, &read.iter().copied().map(Some).collect::<Vec<_>>(), &mut it);
+            assert_eq!(
+                (it.acknowledged, it.is_whole()),
+                (
+                    4,
+                    it == Account {
+                        acknowledged: 4,
+                        ..Account::default()
+                    }
+                )
+            );
+            [it.lost, it.doubled, it.out_of_order, it.foreign]
+        };
+        assert_eq!(found(&[0, 1, 2, 3]), [0; 4]);
+        assert_eq!(found(&[0, 1, 2, 3, 4, 5]), [0; 4], "the last batch had no answer");
+        assert_eq!(found(&[0, 1, 4, 5]), [2, 0, 0, 0]);
+        assert_eq!(found(&[0, 1, 0, 1, 2, 3]), [0, 2, 0, 0]);
+        assert_eq!(found(&[2, 3, 0, 1]), [0, 0, 2, 0]);
+        assert_eq!(found(&[0, 1, 2, 3, 6]), [0, 0, 0, 1]);
+    }
+}

@@ -1,0 +1,121 @@
+//! A report of made-up steps, as it is judged and told.
+#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+
+use std::time::Duration;
+
+use super::figures::Spread;
+use super::*;
+use crate::commands::drill::ledger::Account;
+
+/// Of steps with these rounds and gaps.
+fn report(gaps: &[(u16, u64)], records: Account) -> Report {
+    let setting = Setting {
+        drill: "node-loss".to_owned(),
+        cluster_id: "<script>".to_owned(),
+        controllers: 3,
+        brokers: 3,
+        partitions: 12,
+        records_per_second: 1200,
+        goal_ms: Some(2000),
+        limit_ms: 30_000,
+    };
+    let step = |&(round, gap): &(u16, u64)| Played {
+        round,
+        what: "broker 1 killed".to_owned(),
+        phases_ms: [(Phase::Gap, gap)].into(),
+        events: vec![Event {
+            at_ms: 5,
+            what: "<img src=x>".to_owned(),
+        }],
+        timeline: vec![
+            Point {
+                at_ms: -100,
+                records: 120,
+            },
+            Point { at_ms: 0, records: 0 },
+        ],
+    };
+    Report::of(setting, gaps.iter().map(step).collect(), records, None)
+}
+
+#[test]
+fn a_round_counts_with_its_worst_step_and_the_goal_with_the_worst_round() {
+    let report = report(&[(1, 100), (1, 900), (2, 2100), (3, 700)], Account::default());
+    assert_eq!(
+        report.summary[&Phase::Gap],
+        Spread {
+            median_ms: 900,
+            worst_ms: 2100
+        }
+    );
+    assert_eq!((report.goal_met, report.passed), (Some(false), true));
+    assert!(
+        text::lines(&report)
+            .iter()
+            .any(|line| line.ends_with("2.00 s, MISSED"))
+    );
+}
+
+#[test]
+fn a_lost_record_fails_the_drill() {
+    let report = report(
+        &[(1, 100)],
+        Account {
+            acknowledged: 9,
+            lost: 1,
+            ..Account::default()
+        },
+    );
+    assert!(!report.passed && report.failures[0].contains("1 are LOST"));
+}
+
+#[test]
+fn a_regression_is_more_than_a_fifth_and_more_than_the_tolerance() {
+    let passes = |before, now| {
+        let json = serde_json::to_string(&report(&[(1, before)], Account::default())).unwrap();
+        let mut now = report(&[(1, now)], Account::default());
+        now.compare(
+            &Baseline::of(&json, "node-loss").unwrap(),
+            Duration::from_millis(300),
+        );
+        now.passed
+    };
+    assert_eq!(
+        [
+            passes(100, 400),
+            passes(100, 401),
+            passes(9000, 10_800),
+            passes(9000, 10_801)
+        ],
+        [true, false, true, false]
+    );
+}
+
+#[test]
+fn a_baseline_is_read_as_shells_save_it_and_must_be_of_the_same_drill() {
+    let json = serde_json::to_string_pretty(&report(&[(1, 100)], Account::default())).unwrap();
+    let windows = format!("\u{feff}{}", json.replace('\n', "\r\n"));
+    let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let dir = tempfile::tempdir().unwrap();
+    let read = |bytes: &[u8], drill| {
+        let path = dir.path().join("baseline");
+        replace_file(&OsDisk, &path, bytes).unwrap();
+        Baseline::read(&path, drill)
+            .map(drop)
+            .map_err(|why| why.to_string())
+    };
+    assert_eq!(
+        [read(windows.as_bytes(), "node-loss"), read(&utf16, "node-loss")],
+        [Ok(()), Ok(())]
+    );
+    assert!(read(json.as_bytes(), "roll").unwrap_err().contains("not of roll"));
+    assert!(read(b"round 1 of 1", "roll").unwrap_err().contains("--json"));
+}
+
+#[test]
+fn what_the_cluster_says_stays_text_on_the_page() {
+    let page = html::page(&report(&[(1, 100)], Account::default()));
+    assert!(!page.contains("<script") && !page.contains("<img") && page.contains("&lt;img"));
+    assert_eq!(page.matches("<circle").count(), 3);
+    assert!(!html::page(&report(&[], Account::default())).contains("NaN"));
+}

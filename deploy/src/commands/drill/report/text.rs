@@ -1,0 +1,32 @@
+//! The report as lines.
+
+use super::figures::{COLUMNS, Phase, Report, seconds};
+use crate::terminal::printable;
+use crate::terminal::table::table;
+
+/// Each step with what happened in it, then the phases, then the verdict.
+pub fn lines(report: &Report) -> Vec<String> {
+    let mut lines = vec![report.heading()];
+    for step in &report.steps {
+        lines.extend([String::new(), format!("Round {}: {}", step.round, step.what)]);
+        let events = step
+            .events
+            .iter()
+            .map(|event| (event.at_ms, printable(&event.what)));
+        let phases = step.phases_ms.range(Phase::Committed..=Phase::Written);
+        let mut all: Vec<_> = events
+            .chain(phases.map(|(phase, at)| (*at, phase.words().to_owned())))
+            .collect();
+        all.sort_by_key(|(at, _)| *at);
+        lines.extend(
+            all.iter()
+                .map(|(at, what)| format!("{:>9}  {what}", seconds(*at))),
+        );
+    }
+    if !report.steps.is_empty() {
+        lines.push(String::new());
+        lines.extend(table(&COLUMNS, &report.rows()));
+    }
+    lines.extend([String::new(), format!("{}.", report.verdict())]);
+    lines
+}

@@ -1,0 +1,62 @@
+//! `millrace kubernetes signal`: kills or stops the node of one pod for `millrace drill --pods`, from a pod that sees the
+//! processes of the machine.
+
+use std::time::Duration;
+
+use clap::Args;
+use host::{Clock as _, OsClock, Process};
+use rustix::process::{Signal, pidfd_send_signal};
+use tokio::time::sleep;
+
+use crate::commands::up::found;
+use crate::outcome::Failure;
+use crate::terminal::interrupt::Interrupt;
+use crate::typed::seconds;
+
+const PROGRAMS: [&str; 2] = ["millrace-broker", "millrace-controller"];
+
+/// Options of `kubernetes signal`.
+#[derive(Debug, Args)]
+pub struct SignalArgs {
+    /// Of the pod.
+    #[arg(long, value_name = "NAME")]
+    namespace: String,
+    /// Whose node it is.
+    #[arg(long, value_name = "NAME")]
+    pod: String,
+    /// When, in milliseconds since 1970. Nothing is done where that is past.
+    #[arg(long, value_name = "MS")]
+    at: i64,
+    /// Stop it instead of killing it, until this command is told to end or so long at most.
+    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    pause: Option<Duration>,
+}
+
+/// Waits for the time, and does it.
+pub async fn run(args: &SignalArgs, interrupt: &mut Interrupt) -> Result<(), Failure> {
+    let of_the_node = |process: Process| {
+        let (handle, launch) = (found::handle(process.id()).ok()?, process.launch()?);
+        let has = |name: &str, value: &str| launch.variables.contains(&(name.into(), value.into()));
+        let is_node = PROGRAMS.iter().any(|program| launch.program.ends_with(program));
+        (is_node && has("NAMESPACE", &args.namespace) && has("POD", &args.pod)).then_some(handle)
+    };
+    let node = Process::all().into_iter().find_map(of_the_node);
+    let node = node.ok_or_else(|| Failure::Refused(format!("no process of {} is seen here", args.pod)))?;
+    let send =
+        |signal| pidfd_send_signal(&node, signal).map_err(|error| Failure::machine(&args.pod, &error.into()));
+    let left = u64::try_from(args.at.saturating_sub(OsClock::new().wall().0));
+    let left = left.map_err(|_| Failure::Refused("the time is past".to_owned()))?;
+    tokio::select! {
+        () = sleep(Duration::from_millis(left)) => {}
+        () = interrupt.next() => return Ok(()),
+    }
+    let Some(pause) = args.pause else {
+        return send(Signal::KILL);
+    };
+    send(Signal::STOP)?;
+    tokio::select! {
+        () = sleep(pause) => {}
+        () = interrupt.next() => {}
+    }
+    send(Signal::CONT)
+}
