@@ -21,6 +21,7 @@ fn variants() -> Vec<Value> {
             "admin": { "existingSecret": "boss" },
             "placement": { "rackFromZone": false },
             "ownVolumes": false,
+            "drills": true,
         }),
         values("laptop.yaml").unwrap(),
     ]
@@ -35,6 +36,7 @@ fn the_plain_manifests_are_what_the_chart_renders() {
             &["plain", "monitoring"],
             json!({ "monitoring": { "enabled": true } }),
         ),
+        (&["plain", "drills"], json!({ "drills": true })),
     ] {
         let plain: Vec<_> = folders
             .iter()

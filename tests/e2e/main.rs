@@ -10,6 +10,7 @@ mod clients;
 mod compaction;
 mod config;
 mod directories;
+mod drills;
 mod examples;
 mod groups;
 mod image;

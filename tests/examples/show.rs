@@ -13,6 +13,7 @@
 //! cargo show compaction                topics that keep the newest value, by Apache Kafka's tools and beside it
 //! cargo show versions                  Kafka's tools on both, an upgrade and its way back, explanations, and a million partitions
 //! cargo show exactly-once              Streams, Connect and copiers while nodes are killed; tools, cases, and speed beside Apache Kafka
+//! cargo show drills                    what a lost host costs beside Apache Kafka, and that trouble fences nobody; one row needs root
 //! cargo show mutants                   every planted fault, with its judge
 //! cargo show sim --minutes N           the hunt lasts so long; under ten minutes it does not hold
 //! ```
@@ -22,8 +23,8 @@ use std::process::ExitCode;
 
 use tests::enclosure;
 use tests::show::{
-    Board, access, compaction, exactly_once, hosts, kubernetes, membership, mutants, network, path, sim,
-    versions, whole,
+    Board, access, compaction, drills, exactly_once, hosts, kubernetes, membership, mutants, network, path,
+    sim, versions, whole,
 };
 
 fn main() -> ExitCode {
@@ -44,15 +45,18 @@ fn main() -> ExitCode {
             _ => return usage(),
         }
     }
-    if matches!(name.as_str(), "hosts" | "network") && !enclosure::is_inside() {
+    let mut board = Board::new(only);
+    let mounts =
+        matches!(name.as_str(), "hosts" | "network") || name == "drills" && board.wants(drills::ON_PROCESSES);
+    if mounts && !enclosure::is_inside() {
         return enclosed(&name);
     }
-    let mut board = Board::new(only);
     match (name.as_str(), mutant) {
         ("path", None) => path::show(&mut board),
         ("whole", None) => whole::show(&mut board),
         ("access", None) => access::show(&mut board),
         ("compaction", None) => compaction::show(&mut board),
+        ("drills", None) => drills::show(&mut board, minutes),
         ("exactly-once", None) => exactly_once::show(&mut board),
         ("hosts", None) => hosts::show(&mut board),
         ("kubernetes", None) => kubernetes::show(&mut board),
@@ -89,6 +93,6 @@ fn usage() -> ExitCode {
         "cargo show access|compaction|exactly-once|hosts|kubernetes|membership|network|versions [--only PREFIX]…"
     );
     eprintln!("cargo show mutants [--only PREFIX]…");
-    eprintln!("cargo show sim [--only PREFIX]… [--minutes N]");
+    eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");
     ExitCode::from(2)
 }

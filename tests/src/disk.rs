@@ -95,6 +95,16 @@ impl Disk {
         fs::remove_file(self.filler()).context("heal the disk")
     }
 
+    /// Whoever writes waits from now on.
+    pub fn freeze(&self) -> Result<()> {
+        run("fsfreeze", ["--freeze"], &[&self.at])
+    }
+
+    /// Writes go on.
+    pub fn thaw(&self) -> Result<()> {
+        run("fsfreeze", ["--unfreeze"], &[&self.at])
+    }
+
     /// What had reached the disk is what is left. Nothing may hold a file open on it.
     pub fn lose_power(&self) -> Result<()> {
         let copy = self.below.join("copy");
@@ -107,6 +117,8 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
+        // It is rarely frozen, and whoever waits for it could not even be killed.
+        let _ = self.thaw();
         for place in [&self.at, &self.below] {
             // It may not have been mounted yet.
             let _ = run("umount", ["--lazy"], &[place]);

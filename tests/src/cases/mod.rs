@@ -8,6 +8,7 @@ pub mod admin;
 pub mod compaction;
 pub mod configs;
 pub mod deletions;
+pub mod drills;
 pub mod elections;
 pub mod expiry;
 pub mod fetch;

@@ -45,9 +45,18 @@ impl JavaLoad {
     /// Starts it with the client's defaults: idempotent, acks=all, retries without end. (The tool itself would switch
     /// retries off.)
     pub fn start(access: impl Into<Access>, topic: &str) -> Result<JavaLoad> {
+        JavaLoad::start_with(access, topic, &[])
+    }
+
+    /// The same with further keys.
+    pub fn start_with(access: impl Into<Access>, topic: &str, keys: &[(&str, &str)]) -> Result<JavaLoad> {
+        let keys: String = keys
+            .iter()
+            .map(|(key, value)| format!("{key}={value}\n"))
+            .collect();
         let (access, settings) = (access.into(), tempfile::NamedTempFile::new()?);
         let defaults = "retries=2147483647\nenable.idempotence=true\n";
-        std::fs::write(settings.path(), access.properties() + defaults)?;
+        std::fs::write(settings.path(), access.properties() + defaults + &keys)?;
         let mut command = kafka::tool("kafka-verifiable-producer")?;
         command.args(["--bootstrap-server", &access.bootstrap, "--topic", topic]);
         command.args(["--throughput", PACE, "--repeating-keys", KEYS]);

@@ -6,6 +6,7 @@
 
 pub mod access;
 pub mod compaction;
+pub mod drills;
 pub mod exactly_once;
 pub mod hosts;
 pub mod kubernetes;

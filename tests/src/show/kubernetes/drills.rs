@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use super::release::{NODES, Pod, Release, pods};
 use super::site::{Hook, until};
 use super::trial::under_load;
-use crate::wait;
+use crate::{chart, wait};
 
 /// How long a machine or the DNS stays away.
 const OUTAGE: Duration = Duration::from_secs(30);
@@ -178,4 +178,39 @@ pub fn certificates_renewed(release: &Release) -> Result<String> {
         ensure!(release.settled()? == before, "a node was started again");
         Ok("all six show new ones, and none was started again".into())
     })
+}
+
+/// `millrace drill --pods`, as the manual has it.
+pub fn by_the_command(release: &Release) -> Result<String> {
+    let manifests = String::from_utf8(chart::kustomized(&chart::path("drills"))?)?;
+    let manifests = manifests.replace("namespace: millrace", &format!("namespace: {}", release.home.0));
+    let image = |line: &str| match line.split_once("image: localhost/") {
+        Some((before, _)) => format!("{before}image: {}\n", release.site.image),
+        None => format!("{line}\n"),
+    };
+    let manifests: String = manifests.lines().map(image).collect();
+    release.home.give("apply -f -", &manifests)?;
+    release
+        .home
+        .kubectl("rollout status deployment/millrace-drill --timeout=120s")?;
+    let play = |drill: &str| {
+        let line = format!("exec deployment/millrace-drill -- millrace drill {drill} --pods --json");
+        let report: serde_json::Value = release.home.kubectl(&line)?.parse()?;
+        let (gap, step) = (&report["summary"]["gap"]["worst_ms"], &report["steps"][0]);
+        Ok(format!(
+            "{drill}: longest gap {gap} ms; {} {}",
+            step["what"], step["phases_ms"]
+        ))
+    };
+    let drills = [
+        "silence",
+        "broker-kill",
+        "controller-kill",
+        "node-loss",
+        "broker-term",
+        "roll",
+    ];
+    let played = drills.into_iter().map(play).collect::<Result<Vec<_>>>();
+    release.home.give("delete -f -", &manifests)?;
+    Ok(played?.join("\n"))
 }

@@ -31,6 +31,7 @@ const DRILLS: &[Row<Release>] = &[
     ("active controller killed", drills::active_killed),
     ("addresses changed", drills::addresses_changed),
     ("power cut", drills::power_cut),
+    ("millrace drill", drills::by_the_command),
     ("DNS silent", drills::dns_silent),
     ("certificates renewed", drills::certificates_renewed),
     ("volumes of controllers", losses::controllers_in_a_row),

@@ -1,0 +1,142 @@
+//! `cargo show drills`: what a lost host costs beside Apache Kafka, that trouble alone fences nobody, and the report in a browser.
+
+mod page;
+mod stock_clients;
+mod trouble;
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use sim::hunt::{Order, hunt};
+use sim::marks::Mark;
+use sim::plan::{Limits, Plan};
+
+use self::page::PHASES;
+use super::sim::no_failure;
+use super::{Board, at_least, mutants};
+use crate::cases::drills::{Up, as_a_host, by_hook, cut_off};
+use crate::cluster::Cluster;
+use crate::kafka;
+
+/// The row that needs root.
+pub const ON_PROCESSES: &str = "trouble on processes";
+
+const ROUNDS: usize = 5;
+/// Each with so many controllers and brokers.
+const DRILLS: [(&str, u32, u32); 11] = [
+    ("controller-kill", 3, 3),
+    ("broker-kill", 3, 3),
+    ("broker-kill --after-failover", 3, 3),
+    ("node-loss", 3, 3),
+    ("silence", 3, 3),
+    ("silence --only broker", 3, 3),
+    ("silence --only controller", 3, 3),
+    ("broker-term", 3, 3),
+    ("roll", 3, 3),
+    ("node-loss", 1, 3),
+    ("node-loss", 5, 5),
+];
+const MUTANTS: [&str; 2] = ["fences_on_one_witness", "ignores_busy_controller"];
+
+/// Measures every row.
+pub fn show(board: &mut Board, minutes: Option<u64>) {
+    for (drill, controllers, brokers) in DRILLS {
+        board.row(&format!("millrace {controllers}+{brokers} {drill}"), || {
+            let up = Up::start(&format!("--controllers {controllers} --brokers {brokers}"))?;
+            told(&up.run(&line(drill, "drill "))?.passed()?, true)
+        });
+    }
+    board.row("millrace 3+3 silence, cut off", || {
+        let mut cluster = Cluster::builder().controllers(3).brokers(3).cuttable().start()?;
+        told(
+            &by_hook(&mut cluster, &line("silence", ""), cut_off)?.passed()?,
+            true,
+        )
+    });
+    for (drill, controllers, brokers) in DRILLS.into_iter().filter(|(drill, ..)| !drill.contains("--only")) {
+        board.row(&format!("kafka {controllers}+{brokers} {drill}"), || {
+            let nodes = Cluster::builder()
+                .apache_kafka()
+                .controllers(controllers)
+                .brokers(brokers);
+            let keys = kafka::settings_beside(brokers).into_iter();
+            let mut cluster = keys
+                .fold(nodes, |nodes, (key, value)| nodes.set(&key, value))
+                .start()?;
+            told(
+                &by_hook(&mut cluster, &line(drill, ""), as_a_host)?.passed()?,
+                false,
+            )
+        });
+    }
+    stock_clients::rows(board);
+    board.row("report in chromium", page::holds_the_points);
+    board.row("trouble in the simulator", an_hour_simulated);
+    board.row(ON_PROCESSES, || {
+        trouble::on_processes(Duration::from_secs(60 * minutes.unwrap_or(10)))
+    });
+    for mutant in mutants::ALL.iter().filter(|it| MUTANTS.contains(&it.name)) {
+        mutants::rows(board, std::slice::from_ref(mutant));
+    }
+}
+
+fn line(drill: &str, before: &str) -> String {
+    format!("{before}{drill} --rounds {ROUNDS} --limit 60 --json")
+}
+
+/// Median and worst of each phase. Where the goal counts, the worst round must meet it.
+fn told(report: &Value, has_goal: bool) -> Result<String> {
+    let steps = report["steps"].as_array().context("steps")?;
+    ensure!(
+        steps.last().is_some_and(|step| step["round"] == ROUNDS),
+        "not every round was played"
+    );
+    let seconds = |millis: &Value| Some(millis.as_f64()? / 1000.0);
+    let of = |phase: &str| {
+        let spread = &report["summary"][phase];
+        Some(format!(
+            "{phase} {:.2}/{:.2}",
+            seconds(&spread["median_ms"])?,
+            seconds(&spread["worst_ms"])?
+        ))
+    };
+    let goal = seconds(&report["goal_ms"]).filter(|_| has_goal);
+    let told = format!(
+        "median/worst s: {}{}\n{} acknowledged, all there once and in order",
+        PHASES.into_iter().filter_map(of).collect::<Vec<_>>().join(", "),
+        goal.map(|goal| format!("; goal for the gap {goal}"))
+            .unwrap_or_default(),
+        report["records"]["acknowledged"],
+    );
+    ensure!(goal.is_none() || report["goal_met"] == true, "{told}");
+    Ok(told)
+}
+
+fn an_hour_simulated() -> Result<String> {
+    let limits = Limits {
+        trouble: true,
+        ..Limits::default()
+    };
+    let found = hunt(&Order {
+        first: 1,
+        count: 60,
+        until: None,
+        jobs: 2,
+        limits: limits.clone(),
+    });
+    no_failure(&found)?;
+    let (mut time, mut injected) = (Duration::ZERO, std::collections::BTreeMap::<_, u64>::new());
+    for plan in found.runs.iter().map(|(seed, _)| Plan::of(*seed, &limits)) {
+        time += plan.safety;
+        plan.faults
+            .iter()
+            .for_each(|fault| *injected.entry(fault.kind.name()).or_default() += 1);
+    }
+    Ok(format!(
+        "{} minutes, no broker that served was given up on evidence; injected {injected:?}\n\
+         {} were cut off from the active controller until their session timeout",
+        at_least("minutes", time.as_secs() / 60, 60)?,
+        found.marks.count(Mark::CutOffUntilTimeout),
+    ))
+}
