@@ -3,15 +3,18 @@
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use futures::future::join_all;
 use rustix::fs::{Access, access};
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 
 use crate::commands::drill::plan::{Blow, Node};
 use crate::outcome::Failure;
 
-/// Where it is.
-pub struct Hook(PathBuf);
+/// Where it is, and what it is still at.
+pub struct Hook {
+    program: PathBuf,
+    /// Each with its command line. They outlast a drill that is stopped: a start must not overtake the stop before it.
+    running: Vec<(String, Child)>,
+}
 
 impl Hook {
     /// A file, or a name on the `PATH`.
@@ -25,46 +28,105 @@ impl Hook {
         let found = folders
             .map(|folder| folder.join(program))
             .find(|file| access(file, Access::EXEC_OK).is_ok());
-        found.map(Self).ok_or_else(|| {
-            let line = format!(
-                "--hook {}: no such program; it is one file that may be run, without arguments",
-                program.display()
-            );
-            Failure::Usage(vec![line])
-        })
+        found
+            .map(|program| Self {
+                program,
+                running: Vec::new(),
+            })
+            .ok_or_else(|| {
+                let line = format!(
+                    "--hook {}: no such program; it is one file that may be run, without arguments",
+                    program.display()
+                );
+                Failure::Usage(vec![line])
+            })
     }
 
-    pub async fn strike(&self, blow: Blow, nodes: &[Node]) -> Result<(), Failure> {
+    pub async fn strike(&mut self, blow: Blow, nodes: &[Node]) -> Result<(), Failure> {
         let action = match blow {
             Blow::Kill => "kill",
             Blow::Term => "term",
             Blow::Pause => "pause",
         };
-        join_all(nodes.iter().map(|node| self.run(action, *node)))
-            .await
-            .into_iter()
-            .collect()
+        nodes.iter().try_for_each(|node| self.begin(action, *node))?;
+        self.finish().await
     }
 
-    pub async fn bring_back(&self, blow: Blow, node: Node) -> Result<(), Failure> {
-        self.run(if blow == Blow::Pause { "resume" } else { "start" }, node)
-            .await
+    pub async fn bring_back(&mut self, blow: Blow, node: Node) -> Result<(), Failure> {
+        // Whatever came of that, the node is wanted back.
+        let _ = self.finish().await;
+        self.begin(if blow == Blow::Pause { "resume" } else { "start" }, node)?;
+        self.finish().await
     }
 
     /// In a process group of its own: Ctrl-C must not reach a node that it has started. What it prints is no part of the answer.
-    async fn run(&self, action: &str, node: Node) -> Result<(), Failure> {
-        let what = format!("{} {action} {node}", self.0.display());
-        let mut command = Command::new(&self.0);
+    fn begin(&mut self, action: &str, node: Node) -> Result<(), Failure> {
+        let line = format!("{} {action} {node}", self.program.display());
+        let mut command = Command::new(&self.program);
         command.args([action, node.role.word(), &node.id.to_string()]);
-        let ended = command
+        let child = command
             .stdin(Stdio::null())
             .stdout(std::io::stderr())
             .process_group(0)
-            .status()
-            .await;
-        match ended.map_err(|error| Failure::machine(&what, &error))? {
-            status if status.success() => Ok(()),
-            status => Err(Failure::Refused(format!("{what}: {status}"))),
+            .spawn();
+        let child = child.map_err(|error| Failure::machine(&line, &error))?;
+        self.running.push((line, child));
+        Ok(())
+    }
+
+    async fn finish(&mut self) -> Result<(), Failure> {
+        let mut outcome = Ok(());
+        while let Some((line, child)) = self.running.last_mut() {
+            outcome = outcome.and(match child.wait().await {
+                Ok(status) if status.success() => Ok(()),
+                Ok(status) => Err(Failure::Refused(format!("{line}: {status}"))),
+                Err(error) => Err(Failure::machine(line, &error)),
+            });
+            self.running.pop();
         }
+        outcome
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+    use futures::FutureExt as _;
+
+    use super::*;
+
+    /// The drill was stopped while a node was being stopped. The start found it running, and then it was gone for good.
+    #[tokio::test]
+    async fn a_start_waits_for_a_stop_that_nobody_waits_for_any_more() {
+        let mut hook = Hook::at(Path::new("true")).unwrap();
+        let mut stop = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
+        let until_closed = stop.stdin.take();
+        hook.running.push(("term".to_owned(), stop));
+        assert!(
+            hook.bring_back(Blow::Term, Node::broker(1))
+                .now_or_never()
+                .is_none()
+        );
+        assert_eq!(hook.running.len(), 1);
+        drop(until_closed);
+        hook.bring_back(Blow::Term, Node::broker(1)).await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_hook_that_fails_or_is_none_is_named() {
+        let failed = Hook::at(Path::new("false"))
+            .unwrap()
+            .strike(Blow::Pause, &[Node::broker(2)])
+            .await;
+        assert!(
+            failed
+                .unwrap_err()
+                .to_string()
+                .ends_with("false pause broker 2: exit status: 1")
+        );
+        assert!(matches!(
+            Hook::at(Path::new("ssh host stop")),
+            Err(Failure::Usage(_))
+        ));
     }
 }

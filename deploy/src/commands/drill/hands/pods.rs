@@ -19,6 +19,8 @@ const PODS: &str = "pods";
 const START_MAX_MS: i64 = 10_000;
 /// It lets a node go on so long after the drill's limit, should the drill have died.
 const PAUSE_BEYOND_LIMIT: Duration = Duration::from_secs(30);
+/// Also where the drill has no limit.
+const PAUSE_MAX: Duration = Duration::from_secs(600);
 
 /// The nodes of one release.
 pub struct Pods {
@@ -47,7 +49,7 @@ impl Pods {
             own,
             names: hosts.into_iter().map(name).collect(),
             agents: BTreeMap::new(),
-            pause_max: limit.saturating_add(PAUSE_BEYOND_LIMIT),
+            pause_max: limit.min(PAUSE_MAX) + PAUSE_BEYOND_LIMIT,
         })
     }
 
