@@ -14,29 +14,28 @@ use crate::{quorum, told, wait};
 const PARTITIONS: i32 = 12;
 const LIMIT: Duration = Duration::from_secs(150);
 /// What deploy/docs/failover.md advises.
-const LIBRDKAFKA: &[(&str, &str)] = &[
-    ("socket.timeout.ms", "3000"),
-    ("request.timeout.ms", "3000"),
-    ("topic.metadata.refresh.interval.ms", "1000"),
-];
+const LIBRDKAFKA: &[(&str, &str)] = &[("socket.timeout.ms", "3000"), ("request.timeout.ms", "3000")];
 const JAVA: &[(&str, &str)] = &[("request.timeout.ms", "3000")];
 
 type Blow = fn(&mut Cluster, NodeId) -> Result<()>;
 
 pub fn rows(board: &mut Board) {
     board.row("clients as they come, host killed", || {
-        gaps(Cluster::kill, &[], &[])
+        gaps(Cluster::kill, 2, &[], &[])
     });
     board.row("clients as they come, host silent", || {
-        gaps(Cluster::stop, &[], &[])
+        gaps(Cluster::stop, 2, &[], &[])
     });
-    board.row("clients as advised, host silent", || {
-        gaps(Cluster::stop, LIBRDKAFKA, JAVA)
-    });
+    // It matters whether a client also asks this one for metadata.
+    for id in 1..=3 {
+        board.row(&format!("clients as advised, host {id} silent"), || {
+            gaps(Cluster::stop, id, LIBRDKAFKA, JAVA)
+        });
+    }
 }
 
 /// The host carries the active controller and a broker, and does not come back.
-fn gaps(blow: Blow, librdkafka: &[(&str, &str)], java: &[(&str, &str)]) -> Result<String> {
+fn gaps(blow: Blow, id: u32, librdkafka: &[(&str, &str)], java: &[(&str, &str)]) -> Result<String> {
     let mut cluster = Cluster::builder().controllers(3).brokers(3).start()?;
     let access = Access::from(cluster.bootstrap().as_str());
     told::create(&access, "librdkafka", PARTITIONS)?;
@@ -54,7 +53,7 @@ fn gaps(blow: Blow, librdkafka: &[(&str, &str)], java: &[(&str, &str)]) -> Resul
     java.wait_for_more(6_000, LIMIT)?;
     let (active, from) = (quorum::active(&cluster)?, Instant::now());
     blow(&mut cluster, active)?;
-    blow(&mut cluster, broker(2))?;
+    blow(&mut cluster, broker(id))?;
     let since = Instant::now() + Duration::from_millis(500);
     wait::until("every partition is written again", LIMIT, || {
         wait::pass(Duration::from_millis(200));
@@ -69,7 +68,7 @@ fn gaps(blow: Blow, librdkafka: &[(&str, &str)], java: &[(&str, &str)]) -> Resul
     let [rd, java] =
         [&record.acknowledgements, &said.acknowledgements].map(|it| it.longest_gap(from, to).as_secs_f64());
     let verdict = trial::judged(
-        &Access::from(cluster.address(broker(1))?.as_str()),
+        &Access::from(cluster.address(broker(id % 3 + 1))?.as_str()),
         "librdkafka",
         PARTITIONS,
         record,
