@@ -270,3 +270,22 @@ fn an_abort_on_a_full_disk_is_told_to_readers() {
     };
     must_hold(38, &limits);
 }
+
+/// The cleaner kept only the last batch of a producer. A new replica that had copied such a log refused the ones before as out of order.
+#[test]
+fn a_batch_that_was_cleaned_away_is_known_again_at_a_new_replica() {
+    let limits = Limits {
+        faults: Some(vec![0, 1, 2, 9, 10, 12]),
+        without: vec![
+            Extra::Groups,
+            Extra::Configs,
+            Extra::CrampedDisks,
+            Extra::Directories,
+            Extra::Transactions,
+            Extra::Upgrades,
+            Extra::Unclean,
+        ],
+        ..Limits::default()
+    };
+    must_hold(7_000_350, &limits);
+}

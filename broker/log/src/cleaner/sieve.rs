@@ -73,7 +73,7 @@ impl Sieve<'_> {
         Ok(Sifted { fate, aborted: None })
     }
 
-    /// L-40: a producer goes on from its last batch, and whoever reads to the end must get there.
+    /// L-40: a producer goes on from its last batches, and whoever reads to the end must get there.
     fn or_its_header(
         &mut self,
         batch: &Batch,

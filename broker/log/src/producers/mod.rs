@@ -65,11 +65,12 @@ pub(crate) enum TransactionEnd {
     Committed,
 }
 
-/// The batch from which a producer goes on: it stays, if only as a header (L-40).
+/// The batches from which a producer goes on: they stay, if only as headers (L-40).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LastWord {
-    /// The one that ends here has its last sequence.
-    Records(Offset),
+    /// The one that ends at `last` has its last sequence. It may still repeat those from `first` on, unless their transaction has ended,
+    /// and a replica that copies the cleaned log must know them again.
+    Records { first: Offset, last: Offset },
     /// It wrote nothing in this epoch, which its markers tell.
     Markers(ProducerEpoch),
     /// All that is remembered of it may still be cut off, and any batch before may be the last then.
@@ -77,10 +78,13 @@ pub(crate) enum LastWord {
 }
 
 impl LastWord {
-    /// Whether this batch of that producer is it.
+    /// Whether this batch of that producer is one of them.
     pub(crate) fn is(self, header: &BatchHeader) -> bool {
         match self {
-            LastWord::Records(last) => header.last_offset() == last.0,
+            LastWord::Records { last, .. } if header.attributes.is_transactional() => {
+                header.last_offset() == last.0
+            }
+            LastWord::Records { first, last } => (first.0..=last.0).contains(&header.last_offset()),
             LastWord::Markers(epoch) => header.attributes.is_control() && header.producer_epoch == epoch.0,
             LastWord::Undecided => true,
         }
@@ -118,7 +122,10 @@ impl Producers {
     pub(crate) fn last_words(&self, high_watermark: Offset) -> BTreeMap<ProducerId, LastWord> {
         let word =
             |producer: &Producer| match producer.batches.iter().rfind(|batch| batch.last < high_watermark) {
-                Some(batch) => LastWord::Records(batch.last),
+                Some(batch) => LastWord::Records {
+                    first: producer.batches[0].first,
+                    last: batch.last,
+                },
                 None if producer.batches.is_empty() => LastWord::Markers(producer.epoch),
                 None => LastWord::Undecided,
             };

@@ -130,7 +130,7 @@ fn a_producer_goes_on_from_a_batch_that_has_no_records_any_more_also_at_a_new_re
 
     clean(&mut log, NOW).unwrap();
 
-    assert_eq!(outline(&log), [(1, 2, 0), (3, 3, 1)]);
+    assert_eq!(outline(&log), [(0, 0, 0), (1, 2, 0), (3, 3, 1)]);
     let (_, mut follower) = table();
     (follower.append_as_follower(&read_all(&log.view(), Offset(0)), LeaderEpoch(0), NOW)).unwrap();
     let again = append(&mut follower, &last);
@@ -140,6 +140,35 @@ fn a_producer_goes_on_from_a_batch_that_has_no_records_any_more_also_at_a_new_re
     );
     let gap = filled(of_producer(7, 4), &[("a", Some("5"))]);
     assert!(follower.append_as_leader(&gap, by_leader(0)).is_err());
+}
+
+/// Only the last one stayed. A producer that had five unanswered was told of a gap by a replica that had copied the cleaned log.
+#[test]
+fn a_new_replica_knows_every_batch_again_that_a_producer_may_repeat() {
+    let (_, mut log) = table();
+    let sent: Vec<_> = (0..8)
+        .map(|n| filled(of_producer(7, n), &[("a", Some("1"))]))
+        .collect();
+    for batch in &sent {
+        append(&mut log, batch);
+    }
+    seal(&mut log);
+
+    clean(&mut log, NOW).unwrap();
+
+    assert_eq!(
+        outline(&log),
+        [(3, 3, 0), (4, 4, 0), (5, 5, 0), (6, 6, 0), (7, 7, 1)]
+    );
+    let (_, mut follower) = table();
+    (follower.append_as_follower(&read_all(&log.view(), Offset(0)), LeaderEpoch(0), NOW)).unwrap();
+    for (offset, batch) in (3..).zip(&sent[3..]) {
+        let again = append(&mut follower, batch);
+        assert_eq!(
+            (again.outcome, again.first),
+            (AppendOutcome::Duplicate, Offset(offset))
+        );
+    }
 }
 
 #[test]
