@@ -15,6 +15,8 @@ use crate::wait;
 pub struct Figures {
     /// Resident memory, bytes.
     pub resident_bytes: u64,
+    /// Those of them that are no pages of a file, such as its program.
+    pub own_bytes: u64,
     /// Open descriptors.
     pub descriptors: usize,
     /// CPU time spent so far, user and system.
@@ -163,6 +165,7 @@ pub fn figures(pid: u32) -> Result<Figures> {
     let per_second = rustix::param::clock_ticks_per_second();
     Ok(Figures {
         resident_bytes: number("VmRSS:")? * 1024,
+        own_bytes: number("RssAnon:")? * 1024,
         threads: usize::try_from(number("Threads:")?)?,
         descriptors: fs::read_dir(folder.join("fd"))?.count(),
         cpu: Duration::from_millis(ticks * 1000 / per_second),

@@ -12,6 +12,7 @@ const TABLE: &[(&str, &str, &[&str])] = &[
     ("proto/observe", "observe", &["host", "tls", "net"]),
     ("proto", "millrace-proto", &["metadata"]),
     ("controller/core", "controller-core", &["metadata"]),
+    ("controller/histogram", "base2histogram", &[]),
     (
         "controller",
         "controller",

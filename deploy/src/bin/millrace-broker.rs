@@ -11,9 +11,6 @@ use millrace::node::NodeArgs;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 /// A Millrace broker.
 #[derive(Debug, Parser)]
 #[command(name = "millrace-broker", version)]

@@ -4,7 +4,7 @@
 
 use std::fs;
 use std::io::{self, IoSlice};
-use std::os::fd::{AsFd, BorrowedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -81,9 +81,14 @@ impl File for OsFile {
         )?)
     }
 
-    /// Linux starts to write what it is told to forget, and forgets none of it for that very reason.
+    /// Without the flags that wait: who waits is told of a failed write, and the next sync then is not.
+    #[allow(unsafe_code, reason = "neither rustix nor nix has this call")]
     fn begin_writeback(&self, at: u64, size_bytes: u64) {
-        drop(self.forget_cached(at, size_bytes));
+        let (Ok(at), Ok(size @ 1..)) = (at.try_into(), size_bytes.try_into()) else {
+            return;
+        };
+        // SAFETY: the call takes numbers only, and the descriptor is open.
+        unsafe { libc::sync_file_range(self.0.as_raw_fd(), at, size, libc::SYNC_FILE_RANGE_WRITE) };
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -111,6 +116,14 @@ impl File for OsFile {
 
     fn as_fd(&self) -> Option<BorrowedFd<'_>> {
         Some(self.0.as_fd())
+    }
+}
+
+fn directory(name: String) -> PathEntry {
+    PathEntry {
+        name,
+        kind: EntryKind::Directory,
+        size_bytes: 0,
     }
 }
 
@@ -146,7 +159,16 @@ impl Disk for OsDisk {
             let Ok(name) = entry.file_name().into_string() else {
                 continue;
             };
-            let about = match fs::metadata(entry.path()) {
+            // Thousands are listed at a start: the listing itself tells a directory, and only a link needs its whole path walked.
+            let about = match entry.file_type() {
+                Ok(kind) if kind.is_dir() => {
+                    entries.push(directory(name));
+                    continue;
+                }
+                Ok(kind) if kind.is_file() => entry.metadata(),
+                _ => fs::metadata(entry.path()),
+            };
+            let about = match about {
                 // For want of memory, or on a broken disk: a segment that is left out would seem to be gone.
                 Err(e) if [12, 5].map(Some).contains(&e.raw_os_error()) => return Err(e),
                 // A file may go between the listing and the look at it: then it is not there.
@@ -160,11 +182,7 @@ impl Disk for OsDisk {
                     size_bytes: about.len(),
                 });
             } else if about.is_dir() {
-                entries.push(PathEntry {
-                    name,
-                    kind: EntryKind::Directory,
-                    size_bytes: 0,
-                });
+                entries.push(directory(name));
             }
         }
         entries.sort_by(|a, b| a.name.cmp(&b.name));

@@ -73,6 +73,14 @@ impl Process {
         Some((time, memory))
     }
 
+    /// Its share of the memory in RAM, in bytes: of a page that several have, as of their program, each has a part. So it adds up.
+    pub fn share_of_memory(self) -> Option<u64> {
+        let sums = fs::read_to_string(self.place("smaps_rollup")).ok()?;
+        let share = sums.lines().find_map(|line| line.strip_prefix("Pss:"))?;
+        let kib: u64 = share.trim().strip_suffix(" kB")?.parse().ok()?;
+        Some(kib * 1024)
+    }
+
     /// How it was begun.
     pub fn launch(self) -> Option<Launch> {
         let words = |name| -> Option<Vec<OsString>> {

@@ -1,0 +1,123 @@
+//! The histograms in which openraft counts the sizes of its batches, with one bucket for each power of two.
+//!
+//! The published crate of this name builds the tables of all its sixteen precisions when the first histogram is made: 27 MB in every
+//! controller, for numbers that only openraft's feature `runtime-stats` would show. This one has what openraft calls without that
+//! feature, and can go when the other builds only the table that is used. Must not: be used by anybody else.
+
+use std::fmt;
+use std::marker::PhantomData;
+
+/// How many values had so many bits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Histogram<T = ()> {
+    counts: [u64; 65],
+    _label: PhantomData<T>,
+}
+
+impl<T> Default for Histogram<T> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl<T> Histogram<T> {
+    /// Nothing is counted yet.
+    #[must_use]
+    pub fn new() -> Self {
+        Self {
+            counts: [0; 65],
+            _label: PhantomData,
+        }
+    }
+
+    /// Counts a value.
+    pub fn record(&mut self, value: u64) {
+        self.record_n(value, 1);
+    }
+
+    /// Counts it so many times.
+    pub fn record_n(&mut self, value: u64, times: u64) {
+        let count = &mut self.counts[(u64::BITS - value.leading_zeros()) as usize];
+        *count = count.saturating_add(times);
+    }
+
+    /// What it comes to.
+    #[must_use]
+    pub fn percentile_stats(&self) -> PercentileStats {
+        let samples: u64 = self.counts.iter().sum();
+        let above = |permille: u128| {
+            let (wanted, mut seen) = ((u128::from(samples) * permille).div_ceil(1000), 0);
+            let bits = self.counts.iter().take_while(|count| {
+                seen += u128::from(**count);
+                seen < wanted
+            });
+            u64::MAX.checked_shr(u64::BITS - bits.count() as u32).unwrap_or(0)
+        };
+        PercentileStats {
+            samples,
+            p50: above(500),
+            p90: above(900),
+            p99: above(990),
+            p99_9: above(999),
+        }
+    }
+}
+
+/// Percentiles, each as the largest value of its bucket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PercentileStats {
+    /// How many values were counted.
+    pub samples: u64,
+    /// Half of them are not above this.
+    pub p50: u64,
+    /// Nine in ten.
+    pub p90: u64,
+    /// 99 in a hundred.
+    pub p99: u64,
+    /// 999 in a thousand.
+    pub p99_9: u64,
+}
+
+impl fmt::Display for PercentileStats {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "n={} p50={} p99={}", self.samples, self.p50, self.p99)
+    }
+}
+
+/// Histograms by name. Only `runtime-stats` would draw them.
+#[derive(Clone, Debug, Default)]
+pub struct AsciiChart(Vec<(String, Histogram)>);
+
+impl AsciiChart {
+    /// None yet.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// With one more.
+    #[must_use]
+    pub fn add(mut self, name: &str, histogram: Histogram) -> Self {
+        self.0.push((name.to_owned(), histogram));
+        self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_percentile_is_the_end_of_its_power_of_two() {
+        let mut sizes = Histogram::<()>::new();
+        assert_eq!(sizes.percentile_stats().to_string(), "n=0 p50=0 p99=0");
+        sizes.record_n(5, 98);
+        sizes.record(100);
+        sizes.record(u64::MAX);
+        let stats = sizes.percentile_stats();
+        assert_eq!(
+            (stats.samples, stats.p50, stats.p99, stats.p99_9),
+            (100, 7, 127, u64::MAX)
+        );
+    }
+}
