@@ -23,12 +23,15 @@ pub fn spawn(name: &'static str, task: impl Future<Output = ()> + Send + 'static
 /// # Errors
 /// When the system gives no thread.
 pub fn thread(name: String, what: &'static str, body: impl FnOnce() + Send + 'static) -> std::io::Result<()> {
-    std::thread::Builder::new().name(name).spawn(move || {
-        if std::panic::catch_unwind(AssertUnwindSafe(body)).is_err() {
-            end_the_process(what);
-        }
-    })?;
+    std::thread::Builder::new()
+        .name(name)
+        .spawn(move || call(what, body))?;
     Ok(())
+}
+
+/// Does something on this thread; a panic in it ends the process.
+pub fn call<T>(what: &'static str, body: impl FnOnce() -> T) -> T {
+    std::panic::catch_unwind(AssertUnwindSafe(body)).unwrap_or_else(|_| end_the_process(what))
 }
 
 fn end_the_process(what: &str) -> ! {

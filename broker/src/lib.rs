@@ -9,6 +9,7 @@ mod controllers;
 mod coordinator;
 mod errors;
 mod essential;
+mod few;
 mod handlers;
 pub mod log_level;
 mod metrics;

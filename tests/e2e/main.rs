@@ -24,6 +24,7 @@ mod racks;
 mod readiness;
 mod rules;
 mod transactions;
+mod turns;
 mod up;
 mod upkeep;
 mod using;

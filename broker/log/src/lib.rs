@@ -50,7 +50,7 @@ pub use log::{
     AbortedTransaction, ActiveProducer, AppendOutcome, Appended, Bounds, CopyProgress, DeletedSegment, Dirt,
     Due, FileSlice, FirstBatch, FollowerAppended, LeaderAppend, Log, LogCopy, Origin, ProduceVersionLimits,
     ReadView, Replaced, Retention, RetentionRule, SyncJob, SyncNeed, Synced, TimestampedOffset, WholeCopy,
-    check_payload,
+    Writeback, check_payload,
 };
 pub use producers::{Entrant, Epochs, Guard, Guarded, InTransaction};
 pub use recovery::{OpenReport, Opening, TailCut};

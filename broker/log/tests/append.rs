@@ -396,6 +396,45 @@ fn flush_messages_asks_for_a_sync_before_the_answer() {
 }
 
 #[test]
+fn what_is_foreseen_as_one_write_is_one_and_no_sync() {
+    let config = LogConfig {
+        segment_bytes: 20_000,
+        ..LogConfig::default()
+    };
+    let (disk, mut log) = fresh(config);
+    let (batch, mut foreseen) = (sized(5, 100), 0);
+    for turn in 0..200 {
+        match turn {
+            50 => log.release_idle().unwrap(),
+            100 => log.begin_epoch(LeaderEpoch(1)),
+            _ => {}
+        }
+        let (is_one, (writes, syncs)) = (log.is_one_write(batch.bytes.len()), disk.writes_and_syncs());
+        let appended = log.append_as_leader(&batch, by_leader(turn / 100)).unwrap();
+        if is_one {
+            assert_eq!(
+                (disk.writes_and_syncs(), appended.sync),
+                ((writes + 1, syncs), SyncNeed::None)
+            );
+            foreseen += 1;
+        }
+    }
+    assert!((185..195).contains(&foreseen), "{foreseen}");
+}
+
+#[test]
+fn every_whole_piece_of_two_mib_is_written_back_once() {
+    let (_disk, mut log) = fresh(LogConfig::default());
+    let batch = sized(10, 60_000);
+    let due = (1..=11).filter(|_| {
+        append(&mut log, &batch);
+        log.writeback_due().is_some()
+    });
+    assert_eq!(due.collect::<Vec<_>>(), [4, 7, 11]);
+    assert_eq!(log.recovery_point(), Offset::ZERO, "it promises nothing");
+}
+
+#[test]
 fn an_idle_log_gives_its_files_back_and_goes_on() {
     let (_disk, mut log) = fresh(LogConfig::default());
     for _ in 0..50 {

@@ -317,6 +317,43 @@ fn a_lost_index_is_built_anew_even_after_a_clean_end() {
     }
 }
 
+#[test]
+fn a_short_log_is_recovered_without_a_write_and_its_old_time_index_is_not_believed() {
+    let (disk, mut log) = fresh(LogConfig::default());
+    append(&mut log, &at_time(NOW.0));
+    sync(&mut log);
+    let kept = log.view().size_bytes();
+    append(&mut log, &at_time(NOW.0 + 5));
+    log.release_idle().unwrap();
+    drop(log);
+    let segment = dir().join(&files(&disk, ".log")[0]);
+    disk.open(&segment, OpenHow::Write)
+        .unwrap()
+        .set_len(kept)
+        .unwrap();
+    let newest = |log: &Log| {
+        log.view()
+            .max_timestamp(log.log_end())
+            .unwrap()
+            .unwrap()
+            .timestamp
+    };
+
+    let before = disk.writes_and_syncs();
+    let (mut log, _) = reopen(&disk, LogConfig::default(), recovering(1));
+    log.release_opened().unwrap();
+    assert_eq!(
+        (disk.writes_and_syncs(), files(&disk, "index").len()),
+        (before, 2)
+    );
+    assert_eq!(newest(&log), NOW.0);
+
+    let job = log.close().unwrap().unwrap();
+    log.synced(job.run().unwrap());
+    disk.crash(1);
+    assert_eq!(newest(&reopen(&disk, LogConfig::default(), clean()).0), NOW.0);
+}
+
 /// What the disk of a log looked like, and what had been promised about it.
 #[derive(Clone, Debug)]
 enum Step {

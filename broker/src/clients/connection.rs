@@ -4,39 +4,46 @@
 //! Must not: know an API beyond whether it is Produce, or keep memory while nothing happens.
 
 use std::collections::VecDeque;
-use std::future::{pending, poll_fn};
+use std::future::pending;
 use std::io;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::login::Admission;
 use broker_core::pipeline::{Effect, Ending, Event, Kind, Limits, Overlap, Pipeline, RequestId};
 use bytes::Bytes;
-use futures::stream::FuturesUnordered;
-use futures::{FutureExt, StreamExt};
-use host::{Clock, Monotonic};
+use futures::FutureExt;
+use host::Monotonic;
 use net::Nodes;
+use smallvec::{SmallVec, smallvec};
 use socket2::SockRef;
 use tokio::sync::watch;
 use tracing::debug;
 use wire::{ApiKey, Reader, RequestHeader};
 
 use super::desk::Desk;
+use super::idleness::Idleness;
 use super::login::Guest;
+use super::timed::{Report, Timed, counted};
+use crate::few::Few;
 use crate::handlers;
-use crate::handlers::answer::{Answer, Begun, Later, Step};
+use crate::handlers::answer::{Answer, Begun, Step};
 use crate::handlers::call::Client;
 use crate::metrics::{Sent, Stages, WaitCount};
 use crate::net::inbox::{Inbox, Read};
 use crate::net::outbox;
-use crate::net::response::Response;
+use crate::net::response::{Part, Response};
 use crate::net::room::{SMALL_OTHER, Taken};
 use crate::net::socket::Socket;
 use crate::node::Node;
 use crate::pause;
 use crate::quotas::{self, ClientQuotas, Meter};
 use crate::replication::link;
+
+/// After so much work for what it has read a connection lets others go first. It appends on its own thread, and one whose client
+/// never pauses would else never wait: not even the fetches that it has woken would get their turn.
+const TURN: Duration = Duration::from_micros(500);
 
 /// Why a connection ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +61,7 @@ pub enum Ended {
 /// A request that was read and not started.
 struct Arrived {
     id: RequestId,
+    first_byte: Monotonic,
     at: Monotonic,
     /// Nothing when the bytes are no request: it ends the connection in its turn.
     request: Option<(RequestHeader, Reader)>,
@@ -84,10 +92,18 @@ struct Connection {
     inbox: Inbox,
     pipeline: Pipeline,
     arrived: VecDeque<Arrived>,
-    at_work: FuturesUnordered<Timed>,
+    at_work: Few<Timed>,
     /// Requests whose time is counted: those that were started and have no answer sent.
     stages: Vec<(RequestId, Stages, Meter)>,
     answers: Vec<(RequestId, Response)>,
+    /// Answers whose turn has come. They leave together when nothing more can be done without waiting.
+    leaving: Vec<(RequestId, Response)>,
+    /// When bytes were read last, and when the first of those that are in the inbox were.
+    read_at: Monotonic,
+    first_byte: Option<Monotonic>,
+    /// How much of its turn it has used.
+    worked: Duration,
+    idleness: Idleness,
     /// The frame of the request that is at work alone, if it is large.
     frame: Option<Bytes>,
     /// Room for its answer, if that may be long.
@@ -97,12 +113,9 @@ struct Connection {
     muted_until: Option<Monotonic>,
 }
 
-/// A report of a request, and when its handler first waited.
-type Timed = Later<(RequestId, Step, Monotonic)>;
-
 enum Next {
     Read(io::Result<Read>),
-    Step(RequestId, Step, Monotonic),
+    Reports(Vec<Report>),
     Heard,
     Idle,
     Stopping,
@@ -127,7 +140,13 @@ pub async fn serve(
         buffers.set_recv_buffer_size(size)?;
         buffers.set_send_buffer_size(size)?;
     }
+    let mut stopped = pin!(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
     let mut connection = Connection {
+        idleness: Idleness::after(idle),
+        read_at: node.clock.now(),
+        first_byte: None,
+        worked: Duration::ZERO,
+        leaving: Vec::new(),
         socket,
         node,
         client,
@@ -138,7 +157,7 @@ pub async fn serve(
         quotas: ClientQuotas::default(),
         pipeline: Pipeline::new(Overlap::Produce(Limits::default())),
         arrived: VecDeque::new(),
-        at_work: FuturesUnordered::new(),
+        at_work: Few::new(),
         stages: Vec::new(),
         answers: Vec::new(),
         frame: None,
@@ -147,6 +166,7 @@ pub async fn serve(
         muted_until: None,
     };
     loop {
+        let began = connection.node.clock.now();
         if connection.take_in().await?.is_closed() {
             if connection.inbox.begins_with_tls()
                 && let Socket::Plain(stream) = connection.socket
@@ -159,12 +179,13 @@ pub async fn serve(
         if connection.peer_is_done && connection.pipeline.pending() == 0 {
             return Ok(Ended::Peer);
         }
-        match connection.next(idle, &mut stopping).await {
-            Next::Read(Ok(Read::Some)) => {}
+        connection.take_turns(began).await;
+        match connection.next(stopped.as_mut()).await {
+            Next::Read(Ok(Read::Some)) => connection.read_at = connection.node.clock.now(),
             Next::Read(Ok(Read::End)) => connection.peer_is_done = true,
             Next::Read(Err(error)) => return Err(error),
-            Next::Step(id, step, waited) => {
-                if connection.stepped(id, step, waited).await?.is_closed() {
+            Next::Reports(reports) => {
+                if connection.reported(reports).await?.is_closed() {
                     return Ok(Ended::Peer);
                 }
             }
@@ -188,47 +209,72 @@ impl Way {
 }
 
 impl Connection {
-    /// Takes in the requests that are here, as far as the order wants them.
+    /// Takes in the requests that are here, as far as the order wants them, and sends what is answered.
     async fn take_in(&mut self) -> io::Result<Way> {
-        while self.muted_until.is_none() && self.pipeline.wants_request() {
-            let (mut kept, mut size) = (None, 0);
-            let request = match self.inbox.take_frame() {
-                Ok(Some(frame)) => {
-                    size = frame.len();
-                    kept = (SMALL_OTHER < size).then(|| frame.clone());
-                    self.parse(frame)
-                }
-                Ok(None) => break,
-                Err(error) => {
-                    debug!(%error, host = %self.client.host, "no frame has this length");
-                    self.peer_is_done = true;
-                    None
-                }
+        loop {
+            let way = match self.arrival() {
+                Some(event) => self.step(event).await?,
+                None if self.leaving.is_empty() => return Ok(Way::Open),
+                None => self.send_leaving().await?,
             };
-            let is_produce = request
-                .as_ref()
-                .is_some_and(|(header, _)| header.api_key == ApiKey::Produce);
-            let kind = if is_produce { Kind::Produce } else { Kind::Barrier };
-            let bytes = request.as_ref().map_or(0, |(_, body)| body.remaining());
-            let mut meter = request
-                .as_ref()
-                .map_or_else(Meter::default, |(header, _)| self.meter(header));
-            if is_produce {
-                self.mute(meter.produced(size));
-            }
-            self.arrived.push_back(Arrived {
-                id: self.pipeline.next_request(),
-                at: self.node.clock.now(),
-                request,
-                frame: kept.filter(|_| kind == Kind::Barrier),
-                meter,
-                _queued: self.node.metrics.waiting.to_start(),
-            });
-            if self.step(Event::Arrived { kind, bytes }).await?.is_closed() {
-                return Ok(Way::Closed);
+            if way.is_closed() {
+                return Ok(way);
             }
         }
-        Ok(Way::Open)
+    }
+
+    async fn take_turns(&mut self, began: Monotonic) {
+        self.worked += self.node.clock.now().since(began);
+        if TURN <= self.worked {
+            self.worked = Duration::ZERO;
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// The next request, if it is here and wanted.
+    fn arrival(&mut self) -> Option<Event> {
+        if self.inbox.is_empty() {
+            return None;
+        }
+        let first_byte = *self.first_byte.get_or_insert(self.read_at);
+        if self.muted_until.is_some() || !self.pipeline.wants_request() {
+            return None;
+        }
+        let (mut kept, mut size) = (None, 0);
+        let request = match self.inbox.take_frame().transpose()? {
+            Ok(frame) => {
+                size = frame.len();
+                kept = (SMALL_OTHER < size).then(|| frame.clone());
+                self.parse(frame)
+            }
+            Err(error) => {
+                debug!(%error, host = %self.client.host, "no frame has this length");
+                self.peer_is_done = true;
+                None
+            }
+        };
+        self.first_byte = None;
+        let is_produce = request
+            .as_ref()
+            .is_some_and(|(header, _)| header.api_key == ApiKey::Produce);
+        let kind = if is_produce { Kind::Produce } else { Kind::Barrier };
+        let bytes = request.as_ref().map_or(0, |(_, body)| body.remaining());
+        let mut meter = request
+            .as_ref()
+            .map_or_else(Meter::default, |(header, _)| self.meter(header));
+        if is_produce {
+            self.mute(meter.produced(size));
+        }
+        self.arrived.push_back(Arrived {
+            id: self.pipeline.next_request(),
+            first_byte,
+            at: self.read_at,
+            request,
+            frame: kept.filter(|_| kind == Kind::Barrier),
+            meter,
+            _queued: self.node.metrics.waiting.to_start(),
+        });
+        Some(Event::Arrived { kind, bytes })
     }
 
     fn parse(&self, frame: Bytes) -> Option<(RequestHeader, Reader)> {
@@ -264,13 +310,13 @@ impl Connection {
 
     /// Reports an event to the order and does what it asks for.
     async fn step(&mut self, event: Event) -> io::Result<Way> {
-        let mut events = VecDeque::from([event]);
-        while let Some(event) = events.pop_front() {
-            for effect in self.pipeline.step(event) {
+        let mut events: SmallVec<[Event; 4]> = smallvec![event];
+        while !events.is_empty() {
+            for effect in self.pipeline.step(events.remove(0)) {
                 match effect {
                     Effect::Start(id) => {
                         if let Some(ending) = self.ending_at_the_desk().await? {
-                            events.push_back(Event::Ended(id, ending));
+                            events.push(Event::Ended(id, ending));
                             continue;
                         }
                         self.make_room_for_answer().await;
@@ -279,19 +325,7 @@ impl Connection {
                     Effect::Send(id) => {
                         let at = self.answers.iter().position(|(answered, _)| *answered == id);
                         let at = at.expect("an answer is sent once, after its request ended");
-                        let (_, response) = self.answers.swap_remove(at);
-                        let sending = self.node.clock.now();
-                        self.send(id, &response).await?;
-                        self.mute(response.throttle);
-                        self.answer_room = None;
-                        let sent = Sent {
-                            began: sending,
-                            ended: self.node.clock.now(),
-                            errors: response.errors(),
-                            throttle: response.throttle,
-                        };
-                        self.done(id, Some(&sent));
-                        events.push_back(Event::Sent(id));
+                        self.leaving.push(self.answers.swap_remove(at));
                     }
                     Effect::Close => return Ok(Way::Closed),
                 }
@@ -332,7 +366,37 @@ impl Connection {
         }
     }
 
-    async fn send(&mut self, id: RequestId, response: &Response) -> io::Result<()> {
+    async fn send_leaving(&mut self) -> io::Result<Way> {
+        let leaving = std::mem::take(&mut self.leaving);
+        let began = self.node.clock.now();
+        match leaving.as_slice() {
+            [(id, only)] => self.send(*id, only.parts()).await?,
+            several => {
+                let parts = several.iter().flat_map(|(_, response)| response.parts());
+                let parts: Vec<Part> = parts.cloned().collect();
+                self.send(several[0].0, &parts).await?;
+            }
+        }
+        let ended = self.node.clock.now();
+        self.answer_room = None;
+        for (id, response) in leaving {
+            self.mute(response.throttle);
+            let sent = Sent {
+                began,
+                ended,
+                errors: response.errors(),
+                throttle: response.throttle,
+            };
+            self.done(id, Some(&sent));
+            if self.step(Event::Sent(id)).await?.is_closed() {
+                return Ok(Way::Closed);
+            }
+        }
+        Ok(Way::Open)
+    }
+
+    /// The work is charged to this request.
+    async fn send(&mut self, id: RequestId, parts: &[Part]) -> io::Result<()> {
         let holds_room = self.answer_room.is_some() || self.inbox.has_room() || !self.arrived.is_empty();
         let room = holds_room.then_some(&*self.node.room);
         let idle = self.node.settings.limits.idle;
@@ -340,7 +404,7 @@ impl Connection {
         let meter = started
             .map(|(.., meter)| meter)
             .filter(|meter| meter.counts_work());
-        let sending = outbox::send(&mut self.socket, response, idle, room);
+        let sending = outbox::send_parts(&mut self.socket, parts, idle, room);
         let mut sending = pin!(counted(sending, &*self.node.clock, meter));
         match sending.as_mut().now_or_never() {
             Some(sent) => sent,
@@ -361,7 +425,7 @@ impl Connection {
         }
     }
 
-    /// Hands a request to its handler. Returns how it ended if it did at once.
+    /// Hands a request to its handler. Returns how far it came at once.
     fn start(&mut self, id: RequestId) -> Option<Event> {
         let arrived = self.arrived.pop_front().expect("only what arrived is started");
         assert!(arrived.id == id, "requests start in the order of arrival");
@@ -370,33 +434,45 @@ impl Connection {
         };
         self.frame = arrived.frame;
         let mut stages = Stages::arrived(header.api_key, header.api_version, arrived.at);
+        stages.first_byte = arrived.first_byte;
         stages.started = Some(self.node.clock.now());
         self.stages.push((id, stages, arrived.meter.clone()));
         let begun = handlers::begin(&self.node, &self.client, &header, body, arrived.meter);
         match begun {
             Begun::Ended(answer) => Some(self.ended(id, answer)),
+            Begun::Appended(end) => {
+                self.at_work.push(Timed::of(id, end, &self.node.clock));
+                Some(self.appended(id))
+            }
             Begun::AtWork(steps) => {
-                let clock = &self.node.clock;
-                let steps = steps.into_iter().map(|step| timed(id, step, Arc::clone(clock)));
-                self.at_work.extend(steps);
+                for step in steps {
+                    self.at_work.push(Timed::of(id, step, &self.node.clock));
+                }
                 None
             }
         }
     }
 
-    async fn stepped(&mut self, id: RequestId, step: Step, waited: Monotonic) -> io::Result<Way> {
-        let event = match step {
-            Step::Appended => {
-                let now = self.node.clock.now();
-                self.stage(id, |stages| stages.left = Some(now));
-                Event::Appended(id)
+    async fn reported(&mut self, reports: Vec<Report>) -> io::Result<Way> {
+        for Report { id, step, waited } in reports {
+            let event = match step {
+                Step::Appended => self.appended(id),
+                Step::Ended(answer) => {
+                    self.stage(id, |stages| stages.left = stages.left.or(Some(waited)));
+                    self.ended(id, answer)
+                }
+            };
+            if self.step(event).await?.is_closed() {
+                return Ok(Way::Closed);
             }
-            Step::Ended(answer) => {
-                self.stage(id, |stages| stages.left = stages.left.or(Some(waited)));
-                self.ended(id, answer)
-            }
-        };
-        self.step(event).await
+        }
+        Ok(Way::Open)
+    }
+
+    fn appended(&mut self, id: RequestId) -> Event {
+        let now = self.node.clock.now();
+        self.stage(id, |stages| stages.left = Some(now));
+        Event::Appended(id)
     }
 
     fn stage(&mut self, id: RequestId, reached: impl FnOnce(&mut Stages)) {
@@ -423,8 +499,10 @@ impl Connection {
                 if let Some(room) = &mut self.answer_room {
                     self.node.room.answered(room, response.bytes_in_memory());
                 }
-                let asked_by = response.asked_by;
-                self.stage(id, |stages| stages.asked_by = asked_by);
+                self.stage(id, |stages| {
+                    stages.asked_by = response.asked_by;
+                    stages.appending = response.appending.as_deref().copied();
+                });
                 self.answers.push((id, response));
                 Event::Ended(id, Ending::Answer)
             }
@@ -444,20 +522,20 @@ impl Connection {
         }
     }
 
-    async fn next(&mut self, idle: Option<Duration>, stopping: &mut watch::Receiver<bool>) -> Next {
-        let muted = self.muted_until.map(|until| until.since(self.node.clock.now()));
+    async fn next(&mut self, stopped: Pin<&mut impl Future<Output = ()>>) -> Next {
+        let now = self.node.clock.now();
+        let muted = self.muted_until.map(|until| until.since(now));
         let is_muted = muted.is_some();
         let may_read = !self.peer_is_done && (is_muted || self.pipeline.wants_request());
-        let is_at_work = !self.at_work.is_empty();
         let is_quiet = self.pipeline.pending() == 0;
         tokio::select! {
             biased;
-            Some((id, step, waited)) = self.at_work.next(), if is_at_work => Next::Step(id, step, waited),
+            reports = self.at_work.ended() => Next::Reports(reports),
             read = listen(&mut self.inbox, &mut self.socket, is_muted), if may_read => Next::Read(read),
             () = pause::over(muted), if is_muted => Next::Heard,
             // Also while something is at work: it may be a wait of weeks for a peer that has gone.
-            () = pause::over(idle), if !is_muted => Next::Idle,
-            _ = stopping.wait_for(|stopping| *stopping), if is_quiet => Next::Stopping,
+            () = self.idleness.too_long(now, &*self.node.clock), if !is_muted => Next::Idle,
+            () = stopped, if is_quiet => Next::Stopping,
         }
     }
 }
@@ -471,33 +549,4 @@ async fn listen(inbox: &mut Inbox, socket: &mut Socket, is_muted: bool) -> io::R
         return Ok(Read::End);
     }
     pending().await
-}
-
-/// Counts how long a thread works for a future; waits are not in it.
-async fn counted<F: Future>(work: F, clock: &dyn Clock, meter: Option<&Meter>) -> F::Output {
-    let mut work = pin!(work);
-    let Some(meter) = meter else {
-        return work.await;
-    };
-    poll_fn(|context| {
-        let began = clock.now();
-        let polled = work.as_mut().poll(context);
-        meter.worked(clock.now().since(began));
-        polled
-    })
-    .await
-}
-
-/// The report of a request, with the time at which its handler first had to wait for something, or ended.
-fn timed(id: RequestId, mut step: Later<Step>, clock: Arc<dyn Clock>) -> Timed {
-    Box::pin(async move {
-        let mut waited = None;
-        let step = poll_fn(|context| {
-            let polled = step.as_mut().poll(context);
-            waited.get_or_insert_with(|| clock.now());
-            polled
-        });
-        let step = step.await;
-        (id, step, waited.unwrap_or_else(|| clock.now()))
-    })
 }

@@ -14,5 +14,7 @@ mod crowd;
 pub mod desk;
 pub mod entrance;
 mod farewell;
+mod idleness;
 mod login;
 mod stranger;
+mod timed;

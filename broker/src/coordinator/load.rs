@@ -161,7 +161,7 @@ fn replay(shard: &mut Shard, kind: Kind, batch: &Batch, from: Offset) -> Result<
 /// Waits until the watermark is there. False when the leadership has ended.
 pub async fn committed_up_to(hosted: &Hosted, under: LeaderEpoch, end: Offset) -> bool {
     let woken = Arc::new(Notify::new());
-    hosted.waits.add(Bound::Watermark, &woken);
+    hosted.waits.add(Bound::Watermark, &woken, hosted.waits.looked());
     let reached = loop {
         let watermark = seam::to_core(hosted.log.bounds().high_watermark);
         let standing = coordinator::committed(&hosted.seen.load().view, under, watermark, seam::to_core(end));

@@ -39,6 +39,8 @@ pub type Later<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 pub enum Begun {
     /// It ended.
     Ended(Answer),
+    /// Everything that it appends is appended or refused, and its end will come (Produce only).
+    Appended(Later<Step>),
     /// These reports will come, one of them its end.
     AtWork(SmallVec<[Later<Step>; 2]>),
 }

@@ -9,7 +9,7 @@ use futures::FutureExt;
 use tracing::{debug, error};
 use wire::{Reader, RequestHeader};
 
-use super::answer::{Answer, Begun, Step, at_work, metered};
+use super::answer::{Answer, Begun, Later, Step, at_work, metered};
 use super::call::{Call, Refusable};
 use crate::errors;
 
@@ -96,18 +96,24 @@ impl Asked {
         };
         let (kept_call, kept_header) = (call.clone(), header.clone());
         let started = std::panic::catch_unwind(AssertUnwindSafe(|| start(call, header, request)));
-        match started {
-            Err(_) => Begun::Ended(crashed::<R>(&kept_call, &kept_header, again)),
-            Ok(Begun::Ended(answer)) => Begun::Ended(answer),
-            Ok(Begun::AtWork(mut steps)) => {
-                if let Some(last) = steps.pop() {
-                    steps.push(Box::pin(AssertUnwindSafe(last).catch_unwind().map(move |step| {
-                        step.unwrap_or_else(|_| Step::Ended(crashed::<R>(&kept_call, &kept_header, again)))
-                    })));
-                }
-                Begun::AtWork(steps)
+        let mut begun = match started {
+            Err(_) => return Begun::Ended(crashed::<R>(&kept_call, &kept_header, again)),
+            Ok(begun) => begun,
+        };
+        let guarded = |end: Later<Step>| -> Later<Step> {
+            Box::pin(AssertUnwindSafe(end).catch_unwind().map(move |step| {
+                step.unwrap_or_else(|_| Step::Ended(crashed::<R>(&kept_call, &kept_header, again)))
+            }))
+        };
+        match begun {
+            Begun::Ended(_) => {}
+            Begun::Appended(end) => begun = Begun::Appended(guarded(end)),
+            Begun::AtWork(ref mut steps) => {
+                let end = steps.pop().map(guarded);
+                steps.extend(end);
             }
         }
+        begun
     }
 }
 

@@ -13,6 +13,7 @@ mod idle;
 mod logins;
 mod partitions;
 mod requests;
+mod stage_clock;
 #[cfg(test)]
 mod tests;
 mod traffic;
@@ -24,6 +25,7 @@ pub use counts::BrokerMetrics;
 pub use gauges::gauges;
 pub use logins::{Logins, Results};
 pub use requests::{AskedBy, Sent, Stages};
+pub use stage_clock::Appending;
 pub use traffic::TopicTraffic;
 pub use waiting::WaitCount;
 pub use watched::{Health, State, Watch};

@@ -15,6 +15,8 @@ use host::Monotonic;
 use observe::{Gathered, Metrics, Times, TimesGroup};
 use wire::{ApiKey, ApiVersion, ErrorCode, ErrorCounts};
 
+use super::stage_clock::{Appending, Passage, StageClock};
+
 /// Versions that are told apart; no API has more.
 const VERSIONS: usize = 32;
 const REQUESTS: &str = "kafka_network_requestmetrics_requests_total";
@@ -36,6 +38,8 @@ pub struct Stages {
     pub api: ApiKey,
     /// In which version.
     pub version: ApiVersion,
+    /// Its first bytes were read.
+    pub first_byte: Monotonic,
     /// Its frame was whole.
     pub arrived: Monotonic,
     /// Its handler was called.
@@ -46,6 +50,8 @@ pub struct Stages {
     pub ended: Option<Monotonic>,
     /// Who asked, as far as its answer tells.
     pub asked_by: AskedBy,
+    /// What the lanes did for it, where it is a Produce that is acknowledged.
+    pub appending: Option<Appending>,
 }
 
 impl Stages {
@@ -54,11 +60,13 @@ impl Stages {
         Stages {
             api,
             version,
+            first_byte: now,
             arrived: now,
             started: None,
             left: None,
             ended: None,
             asked_by: AskedBy::Client,
+            appending: None,
         }
     }
 
@@ -128,6 +136,7 @@ impl Groups {
 /// All requests.
 pub struct Requests {
     groups: Groups,
+    stage_clock: StageClock,
     /// By key; made when the first of its kind comes.
     kinds: Vec<OnceLock<Kind>>,
     of_clients: OnceLock<Kind>,
@@ -171,6 +180,7 @@ impl Requests {
                     "For how long clients over a quota were told to wait; others are not counted",
                 ),
             },
+            stage_clock: StageClock::new(metrics),
             kinds: (0..kinds).map(|_| OnceLock::new()).collect(),
             of_clients: OnceLock::new(),
             of_followers: OnceLock::new(),
@@ -223,6 +233,16 @@ impl Requests {
         kind.remote.record(ended.since(left));
         kind.response_queue.record(sending.since(ended));
         kind.send.record(sent.since(sending));
+        if let Some(appending) = stages.appending {
+            self.stage_clock.passed(&Passage {
+                first_byte: stages.first_byte,
+                whole: stages.arrived,
+                started,
+                appending,
+                appended: left,
+                sent,
+            });
+        }
     }
 }
 

@@ -1,5 +1,5 @@
-//! Sends answers: bytes gathered into one call, file slices by `sendfile` straight from the page cache. By TLS both go through
-//! [`sealing`](super::sealing).
+//! Sends answers: bytes gathered into one call, file slices by `sendfile` straight from the page cache. A small answer is put
+//! together first and leaves in one piece. By TLS all go through [`sealing`](super::sealing).
 //!
 //! Must not: reorder, or send half an answer and go on.
 
@@ -10,15 +10,19 @@ use rustix::net::{SendAncillaryBuffer, SendFlags};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
-use super::page_cache::{is_cold, warm};
+use super::page_cache::{is_cold, read_if_warm, warm};
 use super::patience::Patience;
 use super::response::{FileSlice, Part, Response};
 use super::room::Room;
+use super::sealed::{PIECE_MAX, on_the_bench};
 use super::sealing;
 use super::socket::Socket;
 
 /// Most parts gathered into one call.
 const GATHERED_MAX: usize = 64;
+/// Up to this size one copy of an answer costs less than sending its parts: each slice would take four calls, and be a packet of its
+/// own that wakes the other end.
+const SMALL_BYTES: usize = PIECE_MAX;
 
 /// Sends the whole answer. A peer that takes nothing in for as long as `idle` is given up, and sooner when others wait for
 /// `room`, of which the connection holds some.
@@ -32,13 +36,67 @@ pub async fn send(
     idle: Option<Duration>,
     room: Option<&Room>,
 ) -> io::Result<()> {
+    send_parts(socket, response.parts(), idle, room).await
+}
+
+/// The same for the parts of several answers.
+///
+/// # Errors
+/// The same.
+pub async fn send_parts(
+    socket: &mut Socket,
+    parts: &[Part],
+    idle: Option<Duration>,
+    room: Option<&Room>,
+) -> io::Result<()> {
     let patience = Patience { idle, room };
-    let parts = response.parts();
     let stream = match socket {
         Socket::Plain(stream) => &*stream,
         Socket::Tls(sealed) => return sealing::send(sealed, parts, patience).await,
     };
     let peer = Peer { stream, patience };
+    let size = parts.iter().map(Part::size).sum();
+    match send_if_small(stream, parts, size)? {
+        sent if sent == size => Ok(()),
+        0 => send_each(peer, parts).await,
+        sent => send_each(peer, &behind(parts, sent)).await,
+    }
+}
+
+/// Returns how many bytes the socket took. Waits for nothing, so that no copy is kept for a peer that is slow.
+fn send_if_small(stream: &TcpStream, parts: &[Part], size: usize) -> io::Result<usize> {
+    if SMALL_BYTES < size {
+        return Ok(0);
+    }
+    on_the_bench(|bench| {
+        let mut free = &mut bench[..size];
+        for part in parts {
+            let (place, rest) = free.split_at_mut(part.size());
+            match part {
+                Part::Bytes(bytes) => place.copy_from_slice(bytes),
+                Part::File(slice) if read_if_warm(slice, place) => {}
+                Part::File(_) => return Ok(0),
+            }
+            free = rest;
+        }
+        match stream.try_write(&bench[..size]) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(0),
+            sent => sent,
+        }
+    })
+}
+
+/// What is left behind so many bytes.
+fn behind(parts: &[Part], mut sent: usize) -> Vec<Part> {
+    let rest = parts.iter().map(|part| {
+        let gone = sent.min(part.size());
+        sent -= gone;
+        part.behind(gone)
+    });
+    rest.filter(|part| 0 < part.size()).collect()
+}
+
+async fn send_each(peer: Peer<'_>, parts: &[Part]) -> io::Result<()> {
     let mut next = 0;
     while next < parts.len() {
         let bytes = parts[next..]
@@ -143,12 +201,56 @@ async fn send_copied(peer: Peer<'_>, slice: &FileSlice) -> io::Result<()> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use futures::FutureExt;
+    use host::{Disk as _, OpenHow, OsDisk};
+    use tokio::io::AsyncReadExt as _;
     use tokio::net::TcpListener;
     use wire::messages::ListGroupsResponse;
     use wire::messages::list_groups::ListedGroup;
     use wire::{ApiKey, ApiVersion, CorrelationId, frame};
 
     use super::*;
+
+    #[tokio::test]
+    async fn small_answers_come_whole_also_where_the_socket_takes_a_part_of_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = OsDisk
+            .open(&dir.path().join("segment"), OpenHow::CreateNew)
+            .unwrap();
+        let written: Vec<u8> = (0..60_000_u32).map(|at| ((at * 31) >> 3) as u8).collect();
+        file.write_at(&written, 0).unwrap();
+        let bytes = |from: usize, to: usize| Part::Bytes(written[from..to].to_vec().into());
+        let (at, size) = (17_000, 30_000);
+        let parts = [
+            bytes(0, 17_000),
+            Part::File(FileSlice { file, at, size }),
+            bytes(47_000, 60_000),
+        ];
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let stream = listener.accept().await.unwrap().0;
+        // Less than an answer.
+        socket2::SockRef::from(&stream)
+            .set_send_buffer_size(8192)
+            .unwrap();
+        let sent = async {
+            let mut socket = Socket::Plain(stream);
+            for _ in 0..20 {
+                send_parts(&mut socket, &parts, None, None).await.unwrap();
+            }
+        };
+        let mut came = Vec::new();
+        tokio::join!(sent, client.read_to_end(&mut came)).1.unwrap();
+        assert!(came == written.repeat(20), "{} bytes", came.len());
+
+        for cut in [0, 1, 17_000, 17_001, 59_999] {
+            let rest = behind(&parts, cut);
+            assert_eq!(rest.iter().map(Part::size).sum::<usize>(), written.len() - cut);
+            let Some(Part::File(slice)) = rest.first() else {
+                continue;
+            };
+            assert_eq!(slice.at, cut as u64);
+        }
+    }
 
     #[tokio::test]
     async fn whoever_does_not_read_a_long_answer_is_given_up_when_others_wait() {

@@ -21,6 +21,14 @@ pub fn is_cold(slice: &FileSlice) -> bool {
     })
 }
 
+/// Fills `into` with the bytes of the slice if all of them are in the page cache, and says whether they were.
+pub fn read_if_warm(slice: &FileSlice, into: &mut [u8]) -> bool {
+    slice.file.as_fd().is_some_and(|file| {
+        let into = &mut [io::IoSliceMut::new(into)];
+        rustix::io::preadv2(file, into, slice.at, rustix::io::ReadWriteFlags::NOWAIT) == Ok(slice.size)
+    })
+}
+
 /// Brings the bytes into the page cache on a thread that may wait for the disk.
 pub async fn warm(slice: &FileSlice) -> io::Result<()> {
     const STEP: usize = 128 * 1024;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use host::File;
 use wire::{Encoded, ErrorCounts, Part as WirePart};
 
-use crate::metrics::AskedBy;
+use crate::metrics::{Appending, AskedBy};
 
 /// A piece of a segment file.
 #[derive(Clone, Debug)]
@@ -31,6 +31,28 @@ pub enum Part {
     File(FileSlice),
 }
 
+impl Part {
+    /// How many bytes it has.
+    pub fn size(&self) -> usize {
+        match self {
+            Part::Bytes(bytes) => bytes.len(),
+            Part::File(slice) => slice.size,
+        }
+    }
+
+    /// What is left behind so many of them.
+    pub fn behind(&self, size: usize) -> Part {
+        match self {
+            Part::Bytes(bytes) => Part::Bytes(bytes.slice(size..)),
+            Part::File(slice) => Part::File(FileSlice {
+                file: Arc::clone(&slice.file),
+                at: slice.at + size as u64,
+                size: slice.size - size,
+            }),
+        }
+    }
+}
+
 /// A whole answer, its length prefix included.
 #[derive(Clone, Debug)]
 pub struct Response {
@@ -39,6 +61,8 @@ pub struct Response {
     pub asked_by: AskedBy,
     /// For so long its client is not heard any more: it says so itself.
     pub throttle: Duration,
+    /// What the lanes did for it, where it answers a Produce.
+    pub appending: Option<Box<Appending>>,
     errors: ErrorCounts,
 }
 
@@ -56,6 +80,7 @@ impl Response {
             parts: vec![Part::Bytes(framed.into())],
             asked_by: AskedBy::Client,
             throttle: Duration::ZERO,
+            appending: None,
             errors: ErrorCounts::default(),
         }
     }
@@ -82,6 +107,7 @@ impl Response {
             parts,
             asked_by: AskedBy::Client,
             throttle: Duration::ZERO,
+            appending: None,
             errors,
         }
     }
@@ -94,6 +120,12 @@ impl Response {
     /// The same answer, after which its client is not heard for a while.
     pub fn throttled(self, throttle: Duration) -> Response {
         Response { throttle, ..self }
+    }
+
+    /// The same answer, of which it is known what the lanes did for it.
+    pub fn after(self, appending: Appending) -> Response {
+        let appending = Some(Box::new(appending));
+        Response { appending, ..self }
     }
 
     /// The error codes in it.

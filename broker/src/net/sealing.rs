@@ -42,10 +42,7 @@ fn seal_piece(sealed: &mut Sealed, parts: &[Part], mut next: Place, bench: &mut 
     let mut pieces = Vec::new();
     let (mut left, mut free) = (PIECE_MAX, bench);
     while let Some(part) = parts.get(next.part).filter(|_| 0 < left) {
-        let size = match part {
-            Part::Bytes(bytes) => bytes.len(),
-            Part::File(slice) => slice.size,
-        };
+        let size = part.size();
         let taken = left.min(size - next.done);
         match part {
             Part::Bytes(bytes) => pieces.push(IoSlice::new(&bytes[next.done..next.done + taken])),

@@ -6,6 +6,7 @@ use std::io;
 
 use bytes::BytesMut;
 use net::Stream;
+use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 use super::sealed::Sealed;
@@ -54,7 +55,7 @@ impl Socket {
     /// The socket's, `WouldBlock` while nothing is there, `InvalidData` when somebody has meddled with the bytes.
     pub fn try_read_buf(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
         match self {
-            Socket::Plain(stream) => stream.try_read_buf(buffer),
+            Socket::Plain(stream) => read_what_is_there(stream, buffer),
             Socket::Tls(sealed) => sealed.try_read_buf(buffer),
         }
     }
@@ -69,4 +70,18 @@ impl Socket {
             Socket::Tls(sealed) => sealed.peek(first).await,
         }
     }
+}
+
+/// A read that leaves room in the buffer has emptied the socket. The runtime is told so, which saves the call that would find nothing.
+fn read_what_is_there(stream: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
+    let free = buffer.capacity() - buffer.len();
+    let mut all = None;
+    let read = stream.try_io(Interest::READABLE, || match stream.try_read_buf(buffer)? {
+        came if 0 < came && came < free => {
+            all = Some(came);
+            Err(io::ErrorKind::WouldBlock.into())
+        }
+        came => Ok(came),
+    });
+    all.map_or(read, Ok)
 }

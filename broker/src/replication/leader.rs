@@ -8,9 +8,7 @@
 //! Must not: touch a log; its lane does.
 
 use std::collections::{BTreeMap, HashMap};
-use std::future::Future;
 use std::io;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +16,7 @@ use broker_core::fetcher::{Answer, Effect, Failure, Fetcher, Next, Outcome, Plan
 use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart, Offset};
 use bytes::Bytes;
 use futures::StreamExt;
+use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex};
 use partition_log::TopicPartition;
@@ -30,6 +29,7 @@ use wire::{ErrorCode, Records};
 use super::link::{Address, Link};
 use super::order::FetchOrder;
 use super::request;
+use crate::few::Few;
 use crate::node::Node;
 use crate::pause;
 use crate::seam;
@@ -39,19 +39,11 @@ use crate::storage::follower::{FetchedPart, Work};
 /// How soon what a throttle holds back is looked at again.
 const THROTTLE_PAUSE: Duration = Duration::from_millis(50);
 
-/// Something that the task waited for.
-enum Happened {
-    Fetched {
-        request: RequestId,
-        result: io::Result<(FetchResponse, Link)>,
-    },
-    /// One partition's, under the leadership for which it was asked.
-    Answered {
-        partition: PartitionId,
-        leader_epoch: LeaderEpoch,
-        answered: Answered,
-    },
-}
+/// What became of a fetch.
+type Fetched = (RequestId, io::Result<(FetchResponse, Link)>);
+
+/// What became of something about one partition, under the leadership for which it was asked.
+type OfPartition = (PartitionId, LeaderEpoch, Answered);
 
 /// What was asked about one partition.
 enum Answered {
@@ -75,8 +67,6 @@ enum Trouble {
     NotTakenForABroker,
 }
 
-type Waiting = Pin<Box<dyn Future<Output = Option<Happened>> + Send>>;
-
 struct Leader {
     node: Arc<Node>,
     id: BrokerId,
@@ -84,7 +74,8 @@ struct Leader {
     /// The names of the partitions that are followed.
     followed: HashMap<PartitionId, TopicPartition>,
     links: Vec<Link>,
-    at_work: FuturesUnordered<Waiting>,
+    fetches: Few<BoxFuture<'static, Fetched>>,
+    at_work: FuturesUnordered<BoxFuture<'static, OfPartition>>,
     /// Records of the answer that is being taken in.
     records: BTreeMap<PartitionId, Bytes>,
     /// What keeps this broker from the leader, as it was told last.
@@ -100,6 +91,7 @@ pub async fn run(node: Arc<Node>, id: BrokerId, mut orders: UnboundedReceiver<Fe
         fetcher,
         followed: HashMap::new(),
         links: Vec::new(),
+        fetches: Few::new(),
         at_work: FuturesUnordered::new(),
         records: BTreeMap::new(),
         trouble: None,
@@ -115,10 +107,9 @@ pub async fn run(node: Arc<Node>, id: BrokerId, mut orders: UnboundedReceiver<Fe
                 Some(order) => leader.order(order),
                 None => return,
             },
-            Some(happened) = leader.at_work.next(), if is_at_work => {
-                if let Some(happened) = happened {
-                    leader.take(happened);
-                }
+            fetched = leader.fetches.ended() => fetched.into_iter().for_each(|fetched| leader.take(fetched)),
+            Some((partition, leader_epoch, answered)) = leader.at_work.next(), if is_at_work => {
+                leader.answered(partition, leader_epoch, answered);
             }
             () = pause::over(pause) => {}
         }
@@ -196,7 +187,7 @@ impl Leader {
         let node = Arc::clone(&self.node);
         let patience = node.settings.replica_fetch.answer_timeout;
         let Plan { request, fetches } = plan;
-        self.at_work.push(Box::pin(async move {
+        self.fetches.push(Box::pin(async move {
             let result = async {
                 let mut link = usable(link, address, &node).await?;
                 let fetch = request::fetch(&node, &link.told.say(&fetches));
@@ -207,10 +198,7 @@ impl Leader {
                 }
                 io::Result::Ok((response, link))
             };
-            Some(Happened::Fetched {
-                request,
-                result: result.await,
-            })
+            (request, result.await)
         }));
     }
 
@@ -232,28 +220,18 @@ impl Leader {
         )
     }
 
-    fn take(&mut self, happened: Happened) {
-        match happened {
-            Happened::Fetched {
-                request,
-                result: Ok((response, link)),
-            } if response.error_code != ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
+    fn take(&mut self, (request, result): Fetched) {
+        match result {
+            Ok((response, link)) if response.error_code != ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
                 if self.trouble.take().is_some() {
                     info!(leader = %self.id, "the leader can be reached again");
                 }
                 self.links.push(link);
                 self.fetched(request, response);
             }
-            Happened::Fetched { request, result } => {
+            result => {
                 self.tell(result.map(|_| ()));
                 self.fetcher.unreachable(request, self.node.now());
-            }
-            Happened::Answered {
-                partition,
-                leader_epoch,
-                answered,
-            } => {
-                self.answered(partition, leader_epoch, answered);
             }
         }
     }
@@ -416,7 +394,7 @@ impl Leader {
     }
 
     fn work(&mut self, partition: PartitionId, leader_epoch: LeaderEpoch, work: Work, kind: WorkKind) {
-        let (done, outcome) = oneshot::channel();
+        let (done, mut outcome) = oneshot::channel();
         let part = FetchedPart {
             partition,
             leader_epoch,
@@ -424,16 +402,19 @@ impl Leader {
             done,
         };
         match self.node.partitions.get(partition) {
-            Some(hosted) => hosted.lane.send(Event::Fetched(part)),
+            Some(hosted) => hosted.lane.bring(Event::Fetched(part)),
             None => part.nobody_is_here(),
         }
+        match outcome.try_recv() {
+            Err(oneshot::error::TryRecvError::Empty) => {}
+            done => return self.answered(partition, leader_epoch, Answered::Worked(kind, done.ok())),
+        }
         self.at_work.push(Box::pin(async move {
-            let outcome = outcome.await.ok();
-            Some(Happened::Answered {
+            (
                 partition,
                 leader_epoch,
-                answered: Answered::Worked(kind, outcome),
-            })
+                Answered::Worked(kind, outcome.await.ok()),
+            )
         }));
     }
 
@@ -461,11 +442,7 @@ impl Leader {
                 Ok(response) => request::offset_of(&response),
                 Err(_) => Err(Failure::Passing),
             };
-            Some(Happened::Answered {
-                partition,
-                leader_epoch,
-                answered: answered(offset),
-            })
+            (partition, leader_epoch, answered(offset))
         }));
     }
 }

@@ -65,6 +65,7 @@ pub fn run(config: NodeConfig) -> Ending {
         Err(line) => return Ending::NotBegun(vec![line]),
     };
     let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(start::network_threads())
         .enable_all()
         .thread_name("net")
         .build();

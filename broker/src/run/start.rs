@@ -24,12 +24,26 @@ use crate::node::Node;
 use crate::replication::{FetchOrder, witness};
 use crate::storage::event::{Event, LaneHandle};
 use crate::storage::lane;
+use crate::storage::lookout::Lookout;
 use crate::storage::shared::{Doomed, Shared};
 use crate::storage::sync::SyncThreads;
 use crate::{cleaner, essential, mover};
 
 /// The most lanes. More threads than that wait for each other at the disk.
 const LANES_MAX: usize = 8;
+
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, NonZeroUsize::get)
+}
+
+fn lane_count() -> usize {
+    cores().min(LANES_MAX)
+}
+
+/// How many threads the network has. With one of them in every lane, and every disk stalled, one is left.
+pub fn network_threads() -> usize {
+    cores().max(lane_count() + 1)
+}
 
 /// Starts the lanes that own the partitions.
 ///
@@ -53,13 +67,13 @@ pub fn lanes(
         metrics: Arc::clone(&node.metrics),
         lag_max: node.settings.replica_lag_max,
         syncs: SyncThreads::start(node.dirs.count(), &node.metrics)?,
+        lookout: Lookout::start(lane_count(), tokio::runtime::Handle::current())?,
         proposals,
         fetching,
         doomed,
         next_waiter: std::sync::atomic::AtomicU64::new(0),
     });
-    let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    lane::start(cores.min(LANES_MAX), &shared)
+    lane::start(lane_count(), &shared)
 }
 
 /// Starts the session with the controllers; `life` tells how it goes. Returns what this process is called there.

@@ -2,8 +2,9 @@
 //!
 //! Must not: know what a lane does with an event. Whoever sends one needs no more than this file.
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender};
+use std::sync::{Arc, OnceLock, Weak};
 
 use broker_core::lanes::Action;
 use broker_core::offsets::LogStart;
@@ -11,6 +12,7 @@ use broker_core::produce::{Acks, WaitOutcome, WaiterId};
 use broker_core::replica::{DeletionRefusal, FollowerFetch, IsrAnswer};
 use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
+use parking_lot::Mutex;
 use partition_log::{ActiveProducer, Entrant, Guarded, InTransaction, LogFault, Origin, SyncJob, Synced};
 use tokio::sync::oneshot;
 use wire::batch::Batch;
@@ -132,17 +134,46 @@ pub enum DeletionFailure {
     Fault,
 }
 
+/// A lane as whoever brings it work may run it.
+pub trait Visited: Send {
+    /// Does what the event asks, if that takes a moment and no more; else gives it back.
+    fn take_at_once(&mut self, event: Event) -> Option<Event>;
+}
+
 /// The way to a lane.
 #[derive(Clone, Debug)]
 pub struct LaneHandle {
     sender: Sender<Event>,
+    door: Arc<Door>,
+}
+
+#[derive(Debug, Default)]
+struct Door {
+    /// Events that were sent and are not done.
+    queued: AtomicUsize,
+    lane: OnceLock<Weak<Mutex<dyn Visited>>>,
 }
 
 impl LaneHandle {
     /// A new queue: the way in, and what a lane takes out.
     pub fn to_a_queue() -> (LaneHandle, Receiver<Event>) {
         let (sender, events) = std::sync::mpsc::channel();
-        (LaneHandle { sender }, events)
+        let door = Arc::default();
+        (LaneHandle { sender, door }, events)
+    }
+
+    /// From now on [`LaneHandle::bring`] may run this lane.
+    pub fn leads_to(&self, lane: Weak<Mutex<dyn Visited>>) {
+        self.door.lane.get_or_init(|| lane);
+    }
+
+    pub(super) fn visited(&self) -> Option<Arc<Mutex<dyn Visited>>> {
+        self.door.lane.get()?.upgrade()
+    }
+
+    /// The lane has done so many events of its queue.
+    pub fn done(&self, events: usize) {
+        self.door.queued.fetch_sub(events, Ordering::Release);
     }
 
     /// Puts an event at the end of the queue. After the lane has ended nothing happens.
@@ -150,7 +181,22 @@ impl LaneHandle {
     /// The queue itself has no bound; what enters it is bounded where it is admitted: by the requests and bytes that a
     /// connection and the node may have pending, and by one fetch and one proposal per partition.
     pub fn send(&self, event: Event) {
+        self.door.queued.fetch_add(1, Ordering::Relaxed);
         // A lane ends only with the process; those who wait then see their channels close.
         let _ = self.sender.send(event);
+    }
+
+    /// As [`LaneHandle::send`], but a lane that is idle is run on this thread: to wake another, and be woken by it, costs more than a
+    /// small append. The order of events is the same either way. The caller must hold no lock.
+    pub fn bring(&self, event: Event) {
+        let is_idle = self.door.queued.load(Ordering::Acquire) == 0;
+        let lane = self.visited().filter(|_| is_idle);
+        let left = match lane.as_deref().and_then(Mutex::try_lock) {
+            Some(mut lane) => lane.take_at_once(event),
+            None => Some(event),
+        };
+        if let Some(event) = left {
+            self.send(event);
+        }
     }
 }

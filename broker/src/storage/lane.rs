@@ -1,5 +1,5 @@
-//! A lane: one thread that owns its share of the partitions and alone changes them. Events come in through a queue,
-//! reads never pass here (see [`super::hosted`]).
+//! A lane owns its share of the partitions and alone changes them, one event after the other. Its thread takes them from a
+//! queue; while that is empty, whoever brings something small does it himself. Reads never pass here (see [`super::hosted`]).
 //!
 //! What follows from an event is decided by [`broker_core::replica`]; a lane carries it out on the log and reports to
 //! those who wait. It never waits for another lane, a socket or a controller.
@@ -12,15 +12,17 @@ use std::time::Duration;
 use broker_core::lanes::Action;
 use broker_core::replica::Assignment;
 use broker_core::time::Moment;
+use host::Monotonic;
 use metadata::ids::PartitionId;
 use metadata::image::Image;
+use parking_lot::Mutex;
 use wire::batch::Batch;
 
 use super::closing;
-use super::event::{Event, LaneHandle, Wish};
+use super::event::{Event, LaneHandle, Visited, Wish};
 use super::follower::FetchedPart;
-use super::owned::{Owned, Unopened};
-use super::shared::Shared;
+use super::owned::{Effort, Owned, Unopened};
+use super::shared::{LogConfigs, Shared};
 use super::ticket::{PartState, Ticket};
 use super::told::Waits;
 use crate::essential;
@@ -31,6 +33,10 @@ const TICK: Duration = Duration::from_millis(500);
 const OPEN_AGAIN: Duration = Duration::from_secs(2);
 /// Events taken in before what they need synced is synced and answered together.
 const BATCH_MAX: usize = 256;
+/// A lane that was at work for so long in one go may have a disk that stalls.
+const STALL: Duration = Duration::from_millis(20);
+/// For so long only its own thread writes then.
+const AFTER_STALL: Duration = Duration::from_secs(1);
 
 /// Starts the lanes.
 ///
@@ -41,7 +47,8 @@ pub fn start(count: usize, shared: &Arc<Shared>) -> std::io::Result<Vec<LaneHand
     (0..count)
         .map(|index| {
             let (handle, events) = LaneHandle::to_a_queue();
-            let lane = Lane {
+            let lane = Arc::new(Mutex::new(Lane {
+                index,
                 shared: Arc::clone(shared),
                 handle: handle.clone(),
                 owned: HashMap::new(),
@@ -50,15 +57,33 @@ pub fn start(count: usize, shared: &Arc<Shared>) -> std::io::Result<Vec<LaneHand
                 waits: HashMap::new(),
                 unsynced: Vec::new(),
                 next_tick: Moment::START,
-            };
+                calm_from: Monotonic::default(),
+            }));
+            let visited: Arc<Mutex<dyn Visited>> = lane.clone();
+            handle.leads_to(Arc::downgrade(&visited));
             shared.metrics.lanes.joined();
-            essential::thread(format!("lane-{index}"), "lane", move || lane.run(&events))?;
+            essential::thread(format!("lane-{index}"), "lane", move || run(&lane, &events))?;
             Ok(handle)
         })
         .collect()
 }
 
+fn run(lane: &Mutex<Lane>, events: &Receiver<Event>) {
+    loop {
+        let first = match events.recv_timeout(TICK) {
+            Ok(event) => Some(event),
+            Err(RecvTimeoutError::Timeout) => None,
+            Err(RecvTimeoutError::Disconnected) => return,
+        };
+        let events = first.into_iter().chain(events.try_iter().take(BATCH_MAX));
+        if lane.lock().round(events) == Life::Ends {
+            return;
+        }
+    }
+}
+
 struct Lane {
+    index: usize,
     shared: Arc<Shared>,
     handle: LaneHandle,
     owned: HashMap<PartitionId, Owned>,
@@ -71,6 +96,8 @@ struct Lane {
     unsynced: Vec<PartitionId>,
     /// When the partitions look at the time again.
     next_tick: Moment,
+    /// From when on threads of the network may write here.
+    calm_from: Monotonic,
 }
 
 /// Whether a lane goes on.
@@ -80,30 +107,62 @@ enum Life {
     Ends,
 }
 
-impl Lane {
-    fn run(mut self, events: &Receiver<Event>) {
-        loop {
-            let event = events.recv_timeout(TICK);
-            let woken = self.shared.clock.now();
-            match event {
-                Ok(event) => {
-                    if self.take(event) == Life::Ends {
-                        return;
-                    }
-                    for event in events.try_iter().take(BATCH_MAX) {
-                        if self.take(event) == Life::Ends {
-                            return;
-                        }
-                    }
-                }
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return,
+impl Visited for Lane {
+    fn take_at_once(&mut self, event: Event) -> Option<Event> {
+        let began = self.shared.clock.now();
+        match self.effort(&event) {
+            Effort::Memory => essential::call("lane", || self.take(event)),
+            Effort::OneWrite if self.calm_from <= began => {
+                let (lookout, index) = (Arc::clone(&self.shared.lookout), self.index);
+                lookout.watching(index, || essential::call("lane", || self.take(event)))
             }
-            self.sync_and_answer();
-            self.tick();
-            let worked = self.shared.clock.now().since(woken);
-            self.shared.metrics.lanes.worked(worked);
+            Effort::OneWrite | Effort::More => return Some(event),
+        };
+        self.worked_since(began);
+        None
+    }
+}
+
+impl Lane {
+    /// What its own thread does each time that it is woken.
+    fn round(&mut self, events: impl Iterator<Item = Event>) -> Life {
+        let began = self.shared.clock.now();
+        let mut taken = 0;
+        for event in events {
+            if self.take(event) == Life::Ends {
+                return Life::Ends;
+            }
+            taken += 1;
         }
+        self.sync_and_answer();
+        self.tick();
+        self.worked_since(began);
+        self.handle.done(taken);
+        Life::GoesOn
+    }
+
+    fn worked_since(&mut self, began: Monotonic) {
+        let now = self.shared.clock.now();
+        let worked = now.since(began);
+        self.shared.metrics.lanes.worked(worked);
+        if STALL <= worked {
+            self.calm_from = now.after(AFTER_STALL);
+        }
+    }
+
+    fn effort(&self, event: &Event) -> Effort {
+        let effort = match event {
+            Event::Append { partition, batch, .. } => {
+                self.owned.get(partition).map(|o| o.effort_of_batch(batch))
+            }
+            Event::Fetched(part) => self
+                .owned
+                .get(&part.partition)
+                .map(|o| o.effort_of_work(&part.work)),
+            Event::FollowerFetched { .. } => Some(Effort::Memory),
+            _ => None,
+        };
+        effort.unwrap_or(Effort::More)
     }
 
     fn take(&mut self, event: Event) -> Life {
@@ -140,8 +199,9 @@ impl Lane {
                 });
             }
             Event::Metadata { actions, image, done } => {
+                let mut configs = LogConfigs::of(&image);
                 for action in actions {
-                    self.act(action, &image);
+                    self.act(action, &mut configs);
                 }
                 done();
             }
@@ -211,7 +271,7 @@ impl Lane {
         }
     }
 
-    fn act(&mut self, action: Action, image: &Arc<Image>) {
+    fn act(&mut self, action: Action, configs: &mut LogConfigs<'_>) {
         let partition = action.partition();
         match action {
             Action::Delete(_) | Action::Stop(_) => {
@@ -225,17 +285,17 @@ impl Lane {
             | Action::Lead(assignment)
             | Action::Follow(assignment)
             | Action::Refresh(assignment) => match self.owned.get_mut(&partition) {
-                Some(owned) => owned.assigned(&self.shared, &mut self.waits, assignment, image),
-                None => self.open(assignment, image),
+                Some(owned) => owned.assigned(&self.shared, &mut self.waits, assignment, configs),
+                None => self.open(assignment, configs),
             },
             Action::Configure(_) => match self.unopened.get_mut(&partition) {
-                Some((_, waiting_with)) => *waiting_with = Arc::clone(image),
-                None => self.with(partition, |owned, shared, _| owned.configure(shared, image)),
+                Some((_, waiting_with)) => *waiting_with = Arc::clone(configs.image),
+                None => self.with(partition, |owned, shared, _| owned.configure(shared, configs)),
             },
         }
     }
 
-    fn open(&mut self, assignment: Assignment, image: &Arc<Image>) {
+    fn open(&mut self, assignment: Assignment, configs: &mut LogConfigs<'_>) {
         let partition = assignment.partition;
         self.unopened.remove(&partition);
         match Owned::open(
@@ -243,13 +303,14 @@ impl Lane {
             &mut self.waits,
             &self.handle,
             assignment.clone(),
-            image,
+            configs,
         ) {
             Ok(owned) => {
                 self.owned.insert(partition, owned);
             }
             Err(Unopened::NoRoom) => {
-                self.unopened.insert(partition, (assignment, Arc::clone(image)));
+                self.unopened
+                    .insert(partition, (assignment, Arc::clone(configs.image)));
             }
             Err(Unopened::ForGood) => {}
         }
@@ -280,7 +341,7 @@ impl Lane {
         if self.open_again <= now && !self.unopened.is_empty() {
             self.open_again = now.after(OPEN_AGAIN);
             for (assignment, image) in std::mem::take(&mut self.unopened).into_values() {
-                self.open(assignment, &image);
+                self.open(assignment, &mut LogConfigs::of(&image));
             }
         }
     }

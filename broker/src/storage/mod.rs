@@ -5,6 +5,7 @@
 //!   └─ owned ── one partition, with a file for each subject of what may happen to it
 //!       └─ shared ── what all lanes share, and the ways out of them
 //!           ├─ hosted ── a partition as everybody but its lane sees it
+//!           ├─ lookout ─ sees to the network while one of its threads waits for a disk
 //!           └─ sync ──── threads that make logs durable
 //!               └─ event ── what a lane is asked, and the way to it
 //!                   ├─ ticket, follower, told, cleaning, moves ── those who wait for an answer
@@ -20,6 +21,7 @@ pub mod event;
 pub mod follower;
 pub mod hosted;
 pub mod lane;
+pub mod lookout;
 pub mod moves;
 mod owned;
 pub mod recovery;
@@ -32,4 +34,4 @@ mod testing;
 mod tests;
 pub mod ticket;
 mod told;
-mod waiting_fetches;
+pub mod waiting_fetches;

@@ -5,6 +5,7 @@
 
 mod appending;
 mod cleaning;
+mod effort;
 mod following;
 mod lifetime;
 mod moving;
@@ -25,6 +26,7 @@ use broker_core::time::Moment;
 use partition_log::{Appended, Log, LogFault, ReadError};
 use tracing::{error, info};
 
+pub use self::effort::Effort;
 pub use self::lifetime::Unopened;
 use super::dirs::DirIndex;
 use super::hosted::{Hosted, Seen};
@@ -73,8 +75,8 @@ impl Owned {
     }
 
     /// Gives its files back.
-    fn put_away(&mut self, shared: &Shared) {
-        if let Err(fault) = self.log.release_idle() {
+    fn put_away(&mut self, shared: &Shared, release: fn(&mut Log) -> Result<(), LogFault>) {
+        if let Err(fault) = release(&mut self.log) {
             self.report(shared, "an idle log cannot be put away", &fault);
         }
         self.files_are_open = false;

@@ -2,6 +2,7 @@
 //!
 //! Must not: hold anything that a lane would have to wait for.
 
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,7 +13,7 @@ use broker_core::replica::{MinInSync, Proposal};
 use broker_core::time::Moment;
 use host::{Clock, WallMs};
 use metadata::config::{Layer, Layers, NodeConfig, TopicSettings, broker_value};
-use metadata::ids::{BrokerId, PartitionId};
+use metadata::ids::{BrokerId, PartitionId, TopicId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 use partition_log::LogConfig;
@@ -20,6 +21,7 @@ use tokio::sync::mpsc::UnboundedSender;
 
 use super::dirs::{DirIndex, Dirs};
 use super::hosted::Partitions;
+use super::lookout::Lookout;
 use super::settings;
 use super::sync::SyncThreads;
 use crate::metrics::BrokerMetrics;
@@ -53,6 +55,8 @@ pub struct Shared {
     pub lag_max: Duration,
     /// Threads that sync.
     pub syncs: SyncThreads,
+    /// Watches what threads of the network write.
+    pub lookout: Arc<Lookout>,
     /// Where proposals for in-sync sets go.
     pub proposals: UnboundedSender<Proposal>,
     /// Where the wish to fetch goes.
@@ -104,7 +108,7 @@ impl Shared {
     }
 
     /// What holds for a topic's log on this broker.
-    pub fn log_config(&self, image: &Image, partition: PartitionId) -> LogConfig {
+    fn log_config(&self, image: &Image, partition: PartitionId) -> LogConfig {
         let given = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
         let (own, cluster) = (
             given(ConfigResource::Broker(self.me)),
@@ -114,6 +118,29 @@ impl Shared {
         let expiration = expiration.and_then(|millis| u64::try_from(millis).ok());
         let expiration = Duration::from_millis(expiration.expect("the tables keep it positive"));
         settings::log_config(&self.topic_settings(image, partition), expiration)
+    }
+}
+
+/// What holds for logs under one image, found out once for each topic: a change may concern thousands of its partitions.
+pub struct LogConfigs<'a> {
+    /// The image.
+    pub image: &'a Arc<Image>,
+    known: HashMap<TopicId, LogConfig>,
+}
+
+impl<'a> LogConfigs<'a> {
+    /// None is known yet.
+    pub fn of(image: &'a Arc<Image>) -> LogConfigs<'a> {
+        let known = HashMap::new();
+        LogConfigs { image, known }
+    }
+
+    /// That of this partition's log.
+    pub fn get(&mut self, shared: &Shared, partition: PartitionId) -> LogConfig {
+        let known = self.known.entry(partition.topic);
+        known
+            .or_insert_with(|| shared.log_config(self.image, partition))
+            .clone()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Threads that make logs durable, one per log directory: a disk that is slow to sync holds nobody up but itself.
+//! Threads that write logs back and make them durable, one per log directory: a disk that is slow to sync holds nobody up but itself.
 //!
 //! Must not: touch a log's state; the lane is told.
 
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender};
 
 use metadata::ids::PartitionId;
-use partition_log::{LogFault, SyncJob, Synced};
+use partition_log::{LogFault, SyncJob, Synced, Writeback};
 
 use super::dirs::DirIndex;
 use super::event::{Event, LaneHandle, NotSynced};
@@ -24,10 +24,15 @@ pub struct Sync {
     pub lane: LaneHandle,
 }
 
+enum Job {
+    Sync(Box<Sync>),
+    Writeback(Writeback),
+}
+
 /// The ways to the threads.
 #[derive(Debug)]
 pub struct SyncThreads {
-    senders: Vec<Sender<Sync>>,
+    senders: Vec<Sender<Job>>,
     /// Logs that are handed over and not synced yet.
     waiting: Arc<AtomicUsize>,
 }
@@ -75,12 +80,25 @@ impl SyncThreads {
     pub fn sync(&self, dir: DirIndex, sync: Sync) {
         self.waiting.fetch_add(1, Ordering::Relaxed);
         // The threads end with the process.
-        let _ = self.senders[dir.0].send(sync);
+        let _ = self.senders[dir.0].send(Job::Sync(Box::new(sync)));
+    }
+
+    /// Hands a piece of one over.
+    pub fn write_back(&self, dir: DirIndex, piece: Writeback) {
+        // The threads end with the process.
+        let _ = self.senders[dir.0].send(Job::Writeback(piece));
     }
 }
 
-fn run(jobs: &Receiver<Sync>, metrics: &BrokerMetrics, waiting: &AtomicUsize) {
-    for Sync { partition, job, lane } in jobs {
+fn run(jobs: &Receiver<Job>, metrics: &BrokerMetrics, waiting: &AtomicUsize) {
+    for job in jobs {
+        let Sync { partition, job, lane } = match job {
+            Job::Sync(sync) => *sync,
+            Job::Writeback(piece) => {
+                piece.begin();
+                continue;
+            }
+        };
         let done = carry_out(&job, metrics).map_err(|fault| NotSynced { job, fault });
         waiting.fetch_sub(1, Ordering::Relaxed);
         lane.send(Event::Synced(partition, done));

@@ -33,6 +33,7 @@ use super::event::{Event, LaneHandle};
 use super::follower::{FetchedPart, Work};
 use super::hosted::Partitions;
 use super::lane;
+use super::lookout::Lookout;
 use super::shared::Shared;
 use super::sync::SyncThreads;
 use crate::metrics::BrokerMetrics;
@@ -48,7 +49,7 @@ pub(super) struct Follower {
     pub(super) disk: SimDisk,
     pub(super) dirs: Arc<Dirs>,
     pub(super) partitions: Arc<Partitions>,
-    lane: LaneHandle,
+    pub(super) lane: LaneHandle,
     _ends: Box<dyn std::any::Any>,
 }
 
@@ -139,6 +140,7 @@ impl Follower {
             metrics: BrokerMetrics::new(Arc::new(SimClock::new(WallMs(1_000_000)))),
             lag_max: Duration::from_secs(30),
             syncs: SyncThreads::asleep(1),
+            lookout: Lookout::asleep(1),
             proposals,
             fetching,
             doomed,
@@ -201,7 +203,7 @@ impl Follower {
 
     pub(super) fn try_work(&self, work: Work) -> Outcome {
         let (done, outcome) = oneshot::channel();
-        self.lane.send(Event::Fetched(FetchedPart {
+        self.lane.bring(Event::Fetched(FetchedPart {
             partition: ORDERS,
             leader_epoch: EPOCH,
             work,

@@ -2,6 +2,8 @@
 //!
 //! Must not: know the protocol, or how long anybody waits.
 
+use std::time::Duration;
+
 use broker_core::produce::{ProduceRefusal, WaitOutcome, WaiterId};
 use metadata::ids::PartitionId;
 use parking_lot::Mutex;
@@ -58,6 +60,8 @@ struct Parts {
     queued: usize,
     /// Queued, or waiting for the in-sync replicas.
     undecided: usize,
+    /// How long lanes were at its batches, all together.
+    writing: Duration,
 }
 
 /// One Produce request at work.
@@ -78,6 +82,7 @@ impl Ticket {
         let parts = Parts {
             queued: states.len(),
             undecided: states.len(),
+            writing: Duration::ZERO,
             states,
         };
         Ticket {
@@ -94,6 +99,7 @@ impl Ticket {
             states,
             queued,
             undecided,
+            ..
         } = &mut *parts;
         let Some((_, held)) = states.get_mut(place).filter(|(_, held)| !held.is_decided()) else {
             return;
@@ -122,14 +128,34 @@ impl Ticket {
         self.report(place, PartState::Appended { appended, outcome });
     }
 
+    /// A lane took so long to check, write or sync one of its batches.
+    pub fn wrote_for(&self, time: Duration) {
+        self.parts.lock().writing += time;
+    }
+
+    /// All of that together.
+    pub fn writing(&self) -> Duration {
+        self.parts.lock().writing
+    }
+
+    /// Whether everything is appended or refused.
+    pub fn is_appended(&self) -> bool {
+        self.parts.lock().queued == 0
+    }
+
+    /// Whether everything is decided.
+    pub fn is_decided(&self) -> bool {
+        self.parts.lock().undecided == 0
+    }
+
     /// Waits until everything is appended or refused.
     pub async fn appended(&self) {
-        until(&self.appended, || self.parts.lock().queued == 0).await;
+        until(&self.appended, || self.is_appended()).await;
     }
 
     /// Waits until everything is decided.
     pub async fn decided(&self) {
-        until(&self.decided, || self.parts.lock().undecided == 0).await;
+        until(&self.decided, || self.is_decided()).await;
     }
 
     /// The time is over: what still waits is timed out. Returns the waits that are to be forgotten.

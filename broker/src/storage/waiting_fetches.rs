@@ -3,6 +3,7 @@
 //! Must not: know what a fetch waits for. Whoever is woken looks again.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use broker_core::fetch::{Bound, Wake, woken_by};
 use parking_lot::Mutex;
@@ -12,12 +13,29 @@ use tokio::sync::Notify;
 #[derive(Debug, Default)]
 pub struct WaitingFetches {
     waiting: Mutex<Vec<(Bound, Arc<Notify>)>>,
+    /// How often those were woken, or would have been, who wait for each of [`BOUNDS`].
+    wakes: [AtomicU32; BOUNDS.len()],
 }
 
+const BOUNDS: [Bound; 3] = [Bound::LogEnd, Bound::Watermark, Bound::LastStable];
+
+/// What had happened at a partition when somebody began to look at it.
+#[derive(Clone, Copy, Debug)]
+pub struct Looked([u32; BOUNDS.len()]);
+
 impl WaitingFetches {
-    /// Registers a fetch that waits for this bound, until it is withdrawn.
-    pub fn add(&self, bound: Bound, fetch: &Arc<Notify>) {
+    /// To be asked before anything is read.
+    pub fn looked(&self) -> Looked {
+        Looked(self.wakes.each_ref().map(|wakes| wakes.load(Ordering::SeqCst)))
+    }
+
+    /// Registers a fetch that waits for this bound, until it is withdrawn. It is woken at once if it has missed something.
+    pub fn add(&self, bound: Bound, fetch: &Arc<Notify>, then: Looked) {
         self.waiting.lock().push((bound, Arc::clone(fetch)));
+        let mut each = BOUNDS.into_iter().zip(then.0.into_iter().zip(self.looked().0));
+        if each.any(|(of, (then, now))| of == bound && then != now) {
+            fetch.notify_one();
+        }
     }
 
     /// Takes a fetch out.
@@ -29,10 +47,39 @@ impl WaitingFetches {
 
     /// Something happened here.
     pub fn wake(&self, wake: Wake) {
+        for (_, wakes) in BOUNDS
+            .into_iter()
+            .zip(&self.wakes)
+            .filter(|(bound, _)| woken_by(wake, *bound))
+        {
+            wakes.fetch_add(1, Ordering::SeqCst);
+        }
         let waiting = self.waiting.lock();
         for (_, fetch) in waiting.iter().filter(|(bound, _)| woken_by(wake, *bound)) {
             // A permit is stored when nobody waits at this moment, so that no event is lost.
             fetch.notify_one();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn what_happened_between_the_look_and_the_wait_is_not_lost_and_wakes_only_whom_it_concerns() {
+        let waits = WaitingFetches::default();
+        let looked = waits.looked();
+        waits.wake(Wake::WatermarkMoved);
+        let is_woken = |bound, looked| {
+            let fetch = Arc::new(Notify::new());
+            waits.add(bound, &fetch, looked);
+            fetch.notified().now_or_never().is_some()
+        };
+        assert!(is_woken(Bound::Watermark, looked));
+        assert!(!is_woken(Bound::LogEnd, looked));
+        assert!(!is_woken(Bound::Watermark, waits.looked()));
     }
 }

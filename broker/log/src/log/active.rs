@@ -17,6 +17,8 @@ pub(crate) struct Active {
     pub jitter_ms: u64,
     /// Bytes of a failed write may stand behind its end.
     pub torn: bool,
+    /// Up to this byte it is on its way to the disk.
+    pub written_back: u32,
 }
 
 /// What the age of a segment is counted from (L-12).
@@ -41,6 +43,7 @@ impl Active {
             created,
             jitter_ms,
             torn: false,
+            written_back: 0,
         }
     }
 }

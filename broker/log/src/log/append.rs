@@ -9,10 +9,10 @@ use bytes::Bytes;
 use host::WallMs;
 use wire::batch::{Batch, BatchError, BatchHeader, Batches, Marker};
 
-use super::Log;
 use super::active::AgeFrom;
 use super::roll::Rolled;
 use super::validate::{Origin, admit, check_size};
+use super::{EpochsFile, Identity, Log};
 use crate::errors::{AppendError, AppendRefusal, LogFault};
 use crate::producers::{InTransaction, SequencedBatch, replay};
 use crate::types::{LeaderEpoch, Offset};
@@ -83,6 +83,19 @@ impl Log {
     #[must_use]
     pub fn repeats(&self, batch: &Batch) -> bool {
         self.producers.duplicate_of(&batch.header).is_some()
+    }
+
+    /// Whether an append of this size is one write to a file that is open: nothing is synced or read before or behind it, and the
+    /// segment has room. A roll by age and a new epoch at a follower are not foreseen; they write small files, and sync none.
+    #[must_use]
+    pub fn is_one_write(&self, size_bytes: usize) -> bool {
+        let segment = self.active_segment();
+        self.identity == Identity::Durable
+            && self.epochs_file == EpochsFile::Current
+            && self.config.flush_messages == u64::MAX
+            && !self.active.torn
+            && u64::from(segment.size()) + size_bytes as u64 <= u64::from(self.config.segment_bytes)
+            && segment.is_being_written()
     }
 
     /// Validates a batch (what [`crate::check_payload`] returned) in the order, gives it the next offsets

@@ -21,6 +21,7 @@ mod transactions;
 mod truncate;
 mod validate;
 mod view;
+mod writeback;
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -56,6 +57,7 @@ pub use self::transactions::ActiveProducer;
 pub(crate) use self::validate::time_of;
 pub use self::validate::{Origin, ProduceVersionLimits, check_payload};
 pub use self::view::{AbortedTransaction, Bounds, FileSlice, FirstBatch, ReadView, TimestampedOffset};
+pub use self::writeback::Writeback;
 
 /// The log of one partition.
 pub struct Log {
@@ -380,6 +382,19 @@ impl Log {
     /// Whether a file of a segment is open.
     pub fn holds_files(&self) -> bool {
         self.segments.iter().any(|segment| segment.log.is_open())
+    }
+
+    /// As [`Log::release_idle`], for one of thousands that were just opened: the indexes of one short segment stay in memory until
+    /// it is synced or closed.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn release_opened(&mut self) -> Result<(), LogFault> {
+        match self.segments.as_slice() {
+            [only] if only.is_short() => only.release(),
+            _ => self.release_idle()?,
+        }
+        Ok(())
     }
 
     /// Gives back file handles and cached indexes; the next read or append opens what it needs.

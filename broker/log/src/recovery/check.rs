@@ -33,7 +33,7 @@ impl Recovery<'_> {
         };
         let start = match indexed {
             Some(start) => start,
-            None => self.start_anew(base, sizes)?,
+            None => self.start_anew(base, sizes, last && trusted.is_some())?,
         };
         self.report.rebuilt_segments += 1;
         let segment = start.segment.clone();
@@ -99,9 +99,16 @@ impl Recovery<'_> {
     }
 
     /// The beginning of a segment, whose indexes are forgotten.
-    fn start_anew(&self, base: Offset, sizes: FileSizes) -> Result<ScanStart, LogFault> {
-        for path in &Segment::paths(self.dir, base)[1..] {
-            remove_if_there(&*self.host.disk, path)?;
+    ///
+    /// Those of the last segment after a crash stay if they lead nowhere: the next start would begin here again, and to remove and
+    /// make two files for each of thousands of short logs would be most of this one.
+    fn start_anew(&self, base: Offset, sizes: FileSizes, is_active: bool) -> Result<ScanStart, LogFault> {
+        let [_, offsets, times, aborted] = Segment::paths(self.dir, base);
+        let indexes = [offsets, times]
+            .into_iter()
+            .filter(|_| !is_active || 0 < sizes.index);
+        for path in indexes.chain([aborted]) {
+            remove_if_there(&*self.host.disk, &path)?;
         }
         let segment = Segment::without_indexes(&self.host.disk, self.dir, base, sizes.log);
         Ok(ScanStart {
@@ -114,7 +121,7 @@ impl Recovery<'_> {
     /// The last indexed batch before the recovery point, if the indexes up to there make sense and the batch is whole:
     /// everything before it was synced together with them.
     fn start_at(&self, base: Offset, sizes: FileSizes, point: Offset) -> Result<Option<ScanStart>, LogFault> {
-        if point <= base {
+        if point <= base || sizes.index == 0 {
             return Ok(None);
         }
         // The index of aborted transactions is filled again by the replay that follows.

@@ -103,13 +103,14 @@ impl Recovery<'_> {
         sizes: FileSizes,
         last: bool,
     ) -> Result<Option<Offset>, LogFault> {
-        if self.config.cleanup.compacts() || self.begins_with_batch(base, sizes)? {
+        let is_only = last && self.segments.is_empty();
+        if is_only || self.config.cleanup.compacts() || self.begins_with_batch(base, sizes)? {
             return Ok(None);
         }
         match self.segments.last() {
             Some(previous) => Ok(find_end(previous)?.filter(|end| *end != base)),
             // The oldest one: what follows must not go because of it.
-            None => Ok((!last).then_some(self.log_end)),
+            None => Ok(Some(self.log_end)),
         }
     }
 

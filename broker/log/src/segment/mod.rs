@@ -272,6 +272,11 @@ impl Segment {
         Ok(())
     }
 
+    /// Whether its file is open, and its indexes are in memory since the last batch.
+    pub(crate) fn is_being_written(&self) -> bool {
+        self.log.is_open() && !self.lookups().tail.is_empty()
+    }
+
     /// Takes note of a batch at `position` that is now in the file: peak, indexes (L-6, L-7), tail, size.
     ///
     /// `since_index` counts the bytes since the last entry; it belongs to the owner.
@@ -346,14 +351,22 @@ impl Segment {
 
     /// Both indexes are wholly in their files and out of memory, and the last entry of the time index is the peak (L-7).
     pub(crate) fn unload(&self) -> Result<(), LogFault> {
-        let peak = self.peak()?;
+        // One that nobody has asked for is that entry.
+        let peak = *self.peak.lock().expect("nobody panics while looking a time up");
         let mut lookups = self.lookups_mut();
-        self.push_time(&mut lookups, peak)?;
+        if let Some(peak) = peak {
+            self.push_time(&mut lookups, peak)?;
+        }
         lookups.offsets.unload()?;
         lookups.times.unload()?;
         self.aborted.write_out()?;
         lookups.tail = VecDeque::new();
         Ok(())
+    }
+
+    /// Whether its indexes take no memory worth speaking of.
+    pub(crate) fn is_short(&self) -> bool {
+        self.lookups().offsets.count() == 0
     }
 
     /// The handles of what may have been written since the last sync began.

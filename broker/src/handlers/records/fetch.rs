@@ -28,6 +28,7 @@ use crate::handlers::call::{Call, Refusable};
 use crate::metrics::{AskedBy, WaitCount};
 use crate::seam;
 use crate::storage::hosted::Hosted;
+use crate::storage::waiting_fetches::Looked;
 
 /// First version that names topics by id.
 pub(super) const WITH_IDS: i16 = 13;
@@ -232,7 +233,7 @@ async fn answer(
 ) -> Answer {
     let (mut reads, due) = read_all(&call, &context, &reading, max_wait, Round::First);
     if !due {
-        reads = wait(&call, &context, &reading, max_wait).await;
+        reads = wait(&call, &context, &reading, max_wait, reads).await;
     }
     reads.iter().for_each(|read| count(reading.reader, read));
     if let Some(throttled) = Throttled::of(&call, reading.reader) {
@@ -342,6 +343,7 @@ async fn wait(
     context: &Context,
     reading: &Reading,
     max_wait: Duration,
+    first: Vec<Result<Read, Failure>>,
 ) -> Vec<Result<Read, Failure>> {
     let bound = match reading.reader {
         Reader::Follower { .. } => Bound::LogEnd,
@@ -354,21 +356,21 @@ async fn wait(
             ..
         } => Bound::Watermark,
     };
-    let waiting = Waiting::register(call, context, bound);
+    let waiting = Waiting::register(call, first, bound);
     if let Nearby::Follower(_) = reading.nearby {
         waiting.add(Bound::Watermark);
     }
     let deadline = tokio::time::sleep(max_wait);
     tokio::pin!(deadline);
     loop {
-        // Registered first, looked at second: whatever happens from here on leaves a permit.
-        let (reads, due) = read_all(call, context, reading, max_wait, Round::Again);
-        if due {
-            return reads;
-        }
         tokio::select! {
             () = waiting.woken.notified() => {}
             () = &mut deadline => return read_all(call, context, reading, Duration::ZERO, Round::Again).0,
+        }
+        // Whatever happens from here on leaves a permit.
+        let (reads, due) = read_all(call, context, reading, max_wait, Round::Again);
+        if due {
+            return reads;
         }
     }
 }
@@ -376,17 +378,18 @@ async fn wait(
 /// A fetch registered at its partitions, taken out when it is dropped.
 struct Waiting {
     woken: Arc<Notify>,
-    partitions: Vec<Arc<Hosted>>,
+    partitions: Vec<(Arc<Hosted>, Looked)>,
     _counted: WaitCount,
 }
 
 impl Waiting {
-    fn register(call: &Call, context: &Context, bound: Bound) -> Waiting {
+    /// Where it has read; with a failure among them it would not wait.
+    fn register(call: &Call, reads: Vec<Result<Read, Failure>>, bound: Bound) -> Waiting {
         let woken = Arc::new(Notify::new());
-        let partitions: Vec<Arc<Hosted>> = context
-            .partitions()
-            .iter()
-            .filter_map(|(key, _)| fetch_read::hosted(call, key))
+        let partitions = reads
+            .into_iter()
+            .flatten()
+            .map(|read| (read.hosted, read.looked))
             .collect();
         let waiting = Waiting {
             woken,
@@ -399,15 +402,15 @@ impl Waiting {
 
     /// It is woken whenever this bound of a partition moves.
     fn add(&self, bound: Bound) {
-        for hosted in &self.partitions {
-            hosted.waits.add(bound, &self.woken);
+        for (hosted, looked) in &self.partitions {
+            hosted.waits.add(bound, &self.woken, *looked);
         }
     }
 }
 
 impl Drop for Waiting {
     fn drop(&mut self) {
-        for hosted in &self.partitions {
+        for (hosted, _) in &self.partitions {
             hosted.waits.withdraw(&self.woken);
         }
     }

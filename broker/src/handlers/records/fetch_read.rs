@@ -23,6 +23,7 @@ use crate::handlers::call::Call;
 use crate::seam;
 use crate::storage::event::Event;
 use crate::storage::hosted::{Hosted, NotHere};
+use crate::storage::waiting_fetches::Looked;
 
 /// Who reads, and how.
 pub(super) struct Reading {
@@ -68,6 +69,8 @@ pub(super) fn forbidden(
 pub struct Read {
     /// Where it was read.
     pub hosted: Arc<Hosted>,
+    /// What had happened there before.
+    pub looked: Looked,
     /// Under which leadership.
     pub leader_epoch: LeaderEpoch,
     /// The watermark before the read.
@@ -181,15 +184,6 @@ fn successor<'a>(
     Some(topic(call, &TopicKey::Name(name)))
 }
 
-/// The replica here, if there is one.
-pub fn hosted(call: &Call, key: &PartitionKey) -> Option<Arc<Hosted>> {
-    let topic = topic(call, &key.topic).ok()?.id;
-    call.node.partitions.get(PartitionId {
-        topic,
-        index: key.index,
-    })
-}
-
 /// Reads one partition.
 ///
 /// # Errors
@@ -204,11 +198,13 @@ pub fn read(
     if reading.forbidden.contains(&key.topic) {
         return Err(Failure::unresolved(ErrorCode::TOPIC_AUTHORIZATION_FAILED));
     }
-    let (hosted, bound, leader_epoch) = admitted(call, reading, key, wanted)?;
+    let hosted = hosted(call, reading, key)?;
+    let looked = hosted.waits.looked();
+    let (bound, leader_epoch) = admitted(&hosted, reading, key, wanted)?;
     let size_max = budget
         .next_partition(wanted.max_bytes)
         .map_err(|_| Failure::plain(errors::NEGATIVE_FETCH_SIZE))?;
-    let mut read = unread(&hosted, leader_epoch);
+    let mut read = unread(&hosted, looked, leader_epoch);
     read.preferred = reading.nearby.preferred(call, &hosted, wanted.offset);
     if read.preferred.is_some() {
         return Ok(read);
@@ -250,13 +246,8 @@ pub fn read(
     Ok(read)
 }
 
-/// The replica here, how far this reader may see, and under which leadership (F-2 to F-7).
-fn admitted(
-    call: &Call,
-    reading: &Reading,
-    key: &PartitionKey,
-    wanted: &Wanted,
-) -> Result<(Arc<Hosted>, Bound, LeaderEpoch), Failure> {
+/// The replica here (F-2).
+fn hosted(call: &Call, reading: &Reading, key: &PartitionKey) -> Result<Arc<Hosted>, Failure> {
     let topic =
         topic(call, &key.topic).or_else(|unknown| successor(call, reading, key).unwrap_or(Err(unknown)))?;
     let id = PartitionId {
@@ -281,7 +272,17 @@ fn admitted(
                 FetchRefusal::NotLeader { hint }
             }
         })?;
-    let seen = hosted.seen.load_full();
+    Ok(hosted)
+}
+
+/// How far this reader may see, and under which leadership (F-3 to F-7).
+fn admitted(
+    hosted: &Hosted,
+    reading: &Reading,
+    key: &PartitionKey,
+    wanted: &Wanted,
+) -> Result<(Bound, LeaderEpoch), Failure> {
+    let seen = hosted.seen.load();
     let claim = Claim {
         leader_epoch: wanted.leader_epoch,
         topic: match key.topic {
@@ -290,14 +291,15 @@ fn admitted(
         },
     };
     let bound = fetch::admit(&seen.view, &seen.assignment, reading.reader, claim)?;
-    Ok((hosted, bound, seen.view.leader_epoch))
+    Ok((bound, seen.view.leader_epoch))
 }
 
 /// What is said of a partition whatever comes of the read. The watermark is older than the records, never newer (F-9).
-fn unread(hosted: &Arc<Hosted>, leader_epoch: LeaderEpoch) -> Read {
+fn unread(hosted: &Arc<Hosted>, looked: Looked, leader_epoch: LeaderEpoch) -> Read {
     let bounds = hosted.log.bounds();
     Read {
         hosted: Arc::clone(hosted),
+        looked,
         leader_epoch,
         watermark: HighWatermark(seam::to_core(bounds.high_watermark)),
         last_stable: seam::to_core(bounds.last_stable),
@@ -357,7 +359,7 @@ pub(super) fn report(
         read.hosted.followers.lock().fetched(follower, fetch);
     }
     let partition = read.hosted.id;
-    read.hosted.lane.send(Event::FollowerFetched {
+    read.hosted.lane.bring(Event::FollowerFetched {
         partition,
         follower,
         fetch,

@@ -3,7 +3,7 @@
 //!
 //! Must not: copy records, or look into them beyond their header.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,9 +11,10 @@ use broker_core::hints::{self, Arrival};
 use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
 use broker_core::time::Moment;
 use futures::FutureExt;
+use host::Monotonic;
 use metadata::access::{Operation, ResourceType};
 use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex};
-use metadata::image::{Image, Topic};
+use metadata::image::Topic;
 use partition_log::{Guard, InTransaction, Offset, Origin, ProduceVersionLimits, check_payload};
 use smallvec::{SmallVec, smallvec};
 use tokio::sync::oneshot;
@@ -30,6 +31,7 @@ use crate::handlers::answer::{Answer, Begun, Later, Step, metered};
 use crate::handlers::call::{Call, Refusable};
 use crate::handlers::partitions;
 use crate::handlers::topic_names;
+use crate::metrics::Appending;
 use crate::seam;
 use crate::storage::event::{Event, Wish};
 use crate::storage::hosted::NotHere;
@@ -64,9 +66,11 @@ struct Sorted {
     time: Duration,
     /// The places of the ticket that are not appended for their transaction's sake.
     unguarded: BTreeMap<usize, ErrorCode>,
+    /// When its batches went to their lanes.
+    dispatched: Monotonic,
 }
 
-/// Starts a request: its batches are on their way to their lanes when this returns.
+/// Starts a request: its batches are in their logs, or on their way to their lanes, when this returns.
 pub fn begin(call: Call, header: RequestHeader, request: ProduceRequest) -> Begun {
     let is_transactional = is_transactional(&request);
     if is_transactional && !may_write_transactions(&call, &request) {
@@ -83,9 +87,15 @@ pub fn begin(call: Call, header: RequestHeader, request: ProduceRequest) -> Begu
     }
     let (mut sorted, work) = sort(&call, &request);
     dispatch(&call, &mut sorted, work, std::iter::repeat(Ok(None)));
-    let appended = Arc::clone(&sorted.ticket);
-    let appended: Later<Step> = Box::pin(async move { appended.appended().await }.map(|()| Step::Appended));
+    if sorted.ticket.is_decided() {
+        return Begun::Ended(answer(&call, &header, sorted));
+    }
+    let ticket = Arc::clone(&sorted.ticket);
     let ended: Later<Step> = Box::pin(finish(call, header, sorted).map(Step::Ended));
+    if ticket.is_appended() {
+        return Begun::Appended(ended);
+    }
+    let appended: Later<Step> = Box::pin(async move { ticket.appended().await }.map(|()| Step::Appended));
     Begun::AtWork(smallvec![appended, ended])
 }
 
@@ -173,9 +183,10 @@ fn dispatch(
     work: Work,
     guards: impl Iterator<Item = Result<Option<Guard>, ErrorCode>>,
 ) {
+    sorted.dispatched = call.node.clock.now();
     for (place, ((partition, batch), guard)) in work.into_iter().zip(guards).enumerate() {
         match (call.node.partitions.get(partition), sorted.acks, guard) {
-            (Some(hosted), Some(acks), Ok(guard)) => hosted.lane.send(Event::Append {
+            (Some(hosted), Some(acks), Ok(guard)) => hosted.lane.bring(Event::Append {
                 partition,
                 batch,
                 wish: Wish {
@@ -191,6 +202,12 @@ fn dispatch(
                 sorted.ticket.report(place, PartState::Gone);
             }
         }
+    }
+    if sorted.ticket.is_appended() {
+        // No batch stood in a queue: all of this time was the appending.
+        sorted
+            .ticket
+            .wrote_for(call.node.clock.now().since(sorted.dispatched));
     }
 }
 
@@ -240,8 +257,8 @@ fn sort(call: &Call, request: &ProduceRequest) -> (Sorted, Work) {
     let mut work: Work = Vec::new();
     let mut topics: Vec<(TopicProduceData, Parts)> = Vec::new();
     // A request may name thousands: looking each up among those before it would take minutes.
-    let mut known: HashMap<(&str, wire::Uuid), usize> = HashMap::new();
-    let mut named: HashMap<(usize, i32), usize> = HashMap::new();
+    let mut known: BTreeMap<(&str, wire::Uuid), usize> = BTreeMap::new();
+    let mut named: BTreeMap<(usize, i32), usize> = BTreeMap::new();
     // Of each of `topics`.
     let mut is_open: SmallVec<[bool; 8]> = SmallVec::new();
     for topic in &request.topic_data {
@@ -295,6 +312,7 @@ fn sort(call: &Call, request: &ProduceRequest) -> (Sorted, Work) {
         acks,
         time: Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0)),
         unguarded: BTreeMap::new(),
+        dispatched: Monotonic::default(),
     };
     (sorted, work)
 }
@@ -344,16 +362,25 @@ fn check(
 }
 
 async fn finish(call: Call, header: RequestHeader, sorted: Sorted) -> Answer {
-    let acks = sorted.acks;
-    let waits = (acks == Some(Acks::All)).then(|| call.node.metrics.waiting.produce());
+    let waits = (sorted.acks == Some(Acks::All)).then(|| call.node.metrics.waiting.produce());
     call.node
         .partitions
         .decide_within(&sorted.ticket, sorted.time)
         .await;
     drop(waits);
+    answer(&call, &header, sorted)
+}
+
+/// Once everything is decided.
+fn answer(call: &Call, header: &RequestHeader, sorted: Sorted) -> Answer {
+    let appending = Appending {
+        from: sorted.dispatched,
+        writing: sorted.ticket.writing(),
+        decided: call.node.clock.now(),
+    };
     let states = sorted.ticket.take();
     let mut states: Vec<Option<PartState>> = states.into_iter().map(Some).collect();
-    let mut hints = Hints::new(&call);
+    let mut hints = Hints::new(call);
     let responses: Vec<TopicProduceResponse> = sorted
         .topics
         .into_iter()
@@ -380,7 +407,7 @@ async fn finish(call: Call, header: RequestHeader, sorted: Sorted) -> Answer {
                 .collect(),
         })
         .collect();
-    if acks == Some(Acks::Nothing) {
+    if sorted.acks == Some(Acks::Nothing) {
         let all = responses.iter().flat_map(|topic| &topic.partition_responses);
         let failed = all.into_iter().any(|partition| partition.error_code.is_error());
         return if failed { Answer::Close } else { Answer::Nothing };
@@ -390,7 +417,10 @@ async fn finish(call: Call, header: RequestHeader, sorted: Sorted) -> Answer {
         node_endpoints: hints.endpoints(),
         ..Default::default()
     };
-    metered(&header, call.version, &call.meter, response)
+    match metered(header, call.version, &call.meter, response) {
+        Answer::Send(response) => Answer::Send(response.after(appending)),
+        other => other,
+    }
 }
 
 fn outcome(index: i32, state: Option<PartState>, hints: &mut Hints<'_>) -> PartitionProduceResponse {
@@ -473,17 +503,13 @@ fn failed(
 /// Who leads, told with errors (KIP-951).
 struct Hints<'a> {
     call: &'a Call,
-    image: Arc<Image>,
     told: BTreeSet<BrokerId>,
 }
 
 impl<'a> Hints<'a> {
     fn new(call: &'a Call) -> Hints<'a> {
-        // The newest image, not the request's: what the client is to learn is where the leader is now.
-        let image = Arc::clone(&call.node.published.load().image);
         Hints {
             call,
-            image,
             told: BTreeSet::new(),
         }
     }
@@ -501,7 +527,9 @@ impl<'a> Hints<'a> {
 
     fn endpoints(&self) -> Vec<NodeEndpoint> {
         let endpoint = |leader: &BrokerId| {
-            let (endpoint, rack) = hints::leader_endpoint(&self.image, *leader, &self.call.listener)?;
+            // The newest image, not the request's: what the client is to learn is where the leader is now.
+            let published = self.call.node.published.load();
+            let (endpoint, rack) = hints::leader_endpoint(&published.image, *leader, &self.call.listener)?;
             Some(NodeEndpoint {
                 node_id: leader.0,
                 host: endpoint.host.clone(),

@@ -28,7 +28,7 @@ impl Owned {
         wish: Wish,
         ticket: (Arc<Ticket>, usize),
     ) {
-        let acks = wish.acks;
+        let (acks, began) = (wish.acks, shared.clock.now());
         let leader_epoch = match self.admits(batch, wish) {
             Ok(epoch) => seam::epoch_to_log(epoch),
             Err(refusal) => {
@@ -50,6 +50,7 @@ impl Owned {
             .settle_recovery_point(shared)
             .map_err(AppendError::Fault)
             .and_then(|()| self.log.append_in(wish.transaction, batch, how));
+        ticket.0.wrote_for(shared.clock.now().since(began));
         match appended {
             Ok(appended) => {
                 self.count(appended);
@@ -65,6 +66,7 @@ impl Owned {
                     }
                     _ => self.unanswered.push_back(unanswered),
                 }
+                self.write_back(shared);
                 if appended.sync == SyncNeed::Background {
                     self.sync_in_background(shared);
                 }
@@ -123,10 +125,13 @@ impl Owned {
         if self.sync_again.is_some_and(|at| shared.now() < at) {
             return;
         }
+        let began = shared.clock.now();
         if let Err(fault) = self.make_durable(shared) {
             return self.not_durable(shared, waits, &fault);
         }
+        let took = shared.clock.now().since(began);
         while let Some(unanswered) = self.unanswered.pop_front() {
+            unanswered.ticket.0.wrote_for(took);
             self.settle(shared, waits, unanswered);
         }
     }

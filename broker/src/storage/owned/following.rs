@@ -68,6 +68,7 @@ impl Owned {
                             let end = LogEnd(seam::to_core(appended.log_end));
                             let effects = self.replica.appended(end, shared.now());
                             self.carry_out(shared, waits, effects);
+                            self.write_back(shared);
                             self.sync_as_needed(appended.sync, shared)?;
                         }
                         Err(AppendError::Refused(refusal)) => {

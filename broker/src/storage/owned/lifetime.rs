@@ -7,14 +7,13 @@ use std::sync::atomic::AtomicU64;
 use arc_swap::ArcSwap;
 use broker_core::replica::{Assignment, Replica};
 use metadata::ids::{DirectoryId, PartitionId};
-use metadata::image::Image;
-use partition_log::{LogFault, SyncJob, Synced, TopicPartition};
+use partition_log::{Log, LogFault, SyncJob, Synced, TopicPartition};
 use tracing::{info, warn};
 
 use super::super::dirs::Marks;
 use super::super::event::LaneHandle;
 use super::super::hosted::{Hosted, Seen};
-use super::super::shared::{Doomed, Shared};
+use super::super::shared::{Doomed, LogConfigs, Shared};
 use super::super::told::Waits;
 use super::super::waiting_fetches::WaitingFetches;
 use super::Owned;
@@ -40,16 +39,16 @@ impl Owned {
         waits: &mut Waits,
         lane: &LaneHandle,
         assignment: Assignment,
-        image: &Image,
+        configs: &mut LogConfigs<'_>,
     ) -> Result<Owned, Unopened> {
         let id = assignment.partition;
-        let topic = image.topics.get(&id.topic).ok_or(Unopened::ForGood)?.name.clone();
+        let topic = configs.image.topics.get(&id.topic);
+        let topic = topic.ok_or(Unopened::ForGood)?.name.clone();
         let name = TopicPartition {
             topic,
             partition: id.index.0,
         };
-        let config = shared.log_config(image, id);
-        let assigned = directory_of(&assignment);
+        let (config, assigned) = (configs.get(shared, id), directory_of(&assignment));
         let opened = shared
             .dirs
             .open_log(&name, id.topic, assigned, config, shared.wall());
@@ -99,7 +98,7 @@ impl Owned {
         owned.carry_out(shared, waits, effects);
         // Thousands may be opened in one go, and few of them are written to at once.
         owned.save_recovery(shared, waits, &report);
-        owned.put_away(shared);
+        owned.put_away(shared, Log::release_opened);
         Ok(owned)
     }
 

@@ -6,10 +6,10 @@ use broker_core::produce::WaiterId;
 use broker_core::replica::{Assignment, FollowerFetch, IsrAnswer};
 use broker_core::time::Moment;
 use metadata::ids::BrokerId;
-use metadata::image::Image;
+use partition_log::Log;
 
 use super::super::dirs::DirIndex;
-use super::super::shared::Shared;
+use super::super::shared::{LogConfigs, Shared};
 use super::super::told::Waits;
 use super::Owned;
 use super::lifetime::directory_of;
@@ -22,12 +22,18 @@ const SAVED_AFTER: Duration = Duration::from_secs(20);
 
 impl Owned {
     /// The image says this now.
-    pub fn assigned(&mut self, shared: &Shared, waits: &mut Waits, assignment: Assignment, image: &Image) {
+    pub fn assigned(
+        &mut self,
+        shared: &Shared,
+        waits: &mut Waits,
+        assignment: Assignment,
+        configs: &mut LogConfigs<'_>,
+    ) {
         if self.awaits_sync() || self.owes_sync {
             self.sync_and_answer(shared, waits);
             self.give_up_answers(shared, waits);
         }
-        self.log.configure(shared.log_config(image, assignment.partition));
+        self.log.configure(configs.get(shared, assignment.partition));
         // What the controller was told of an earlier move may come late.
         shared
             .dirs
@@ -38,8 +44,8 @@ impl Owned {
     }
 
     /// Something else is configured for the log from now on.
-    pub fn configure(&mut self, shared: &Shared, image: &Image) {
-        self.log.configure(shared.log_config(image, self.hosted.id));
+    pub fn configure(&mut self, shared: &Shared, configs: &mut LogConfigs<'_>) {
+        self.log.configure(configs.get(shared, self.hosted.id));
     }
 
     /// A follower fetched here.
@@ -91,7 +97,7 @@ impl Owned {
         }
         let idle = now.since(self.last_used);
         if self.files_are_open && IDLE_AFTER < idle {
-            self.put_away(shared);
+            self.put_away(shared, Log::release_idle);
         } else if self.files_are_open && SAVED_AFTER < idle {
             self.save_idle(shared);
         }

@@ -137,6 +137,13 @@ impl Owned {
         }
     }
 
+    /// After an append.
+    pub(super) fn write_back(&mut self, shared: &Shared) {
+        if let Some(piece) = self.log.writeback_due() {
+            shared.syncs.write_back(self.dir, piece);
+        }
+    }
+
     pub(super) fn sync_in_background(&mut self, shared: &Shared) {
         if self.hand_over(shared) {
             // Its files are open again.

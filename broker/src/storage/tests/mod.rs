@@ -1,5 +1,6 @@
 //! What a lane does with a partition that follows and begins to lead, on a disk in memory: a file for each subject.
 
+mod at_once;
 mod failed_sync;
 mod full_disk;
 mod lag;
