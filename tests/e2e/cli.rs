@@ -325,6 +325,42 @@ fn a_bench_measures_what_was_acknowledged_and_what_it_cost() {
         figure(&half, "ack p50 ms, from due") <= figure(&half, "end to end p99 ms"),
         "{half}"
     );
+    let stages = half["stages"].as_array().unwrap();
+    let mean = |stage: &serde_json::Value| stage["mean_ms"].as_f64().unwrap();
+    assert_eq!(
+        (stages.len(), &stages[3]["stage"]),
+        (6, &"appended".into()),
+        "{half}"
+    );
+    assert!(0.0 < mean(&stages[3]), "{half}");
+    let inside: f64 = stages.iter().map(mean).sum();
+    assert!(inside <= figure(&half, "ack max ms, from due"), "{half}");
+
+    let unread = run(&["--rate", "1000", "--write-only"]);
+    assert!(unread["figures"]["end to end p99 ms"].is_null(), "{unread}");
     let topics = done(millrace(&bootstrap, &["topic", "list"], b""));
     assert_eq!(topics, "no topics\n", "what a bench makes it takes away");
+}
+
+#[test]
+fn the_floor_takes_the_same_load_and_leaves_no_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let line = "bench floor --seconds 1 --warm-up 0 --replication-factor 3 --batch-size 2000 --json --dir";
+    let mut line: Vec<&str> = line.split(' ').collect();
+    line.extend(folder.path().to_str());
+
+    let shown: serde_json::Value = serde_json::from_str(&done(millrace("127.0.0.1:1", &line, b""))).unwrap();
+
+    let figure = |name: &str| shown["figures"][name].as_f64().unwrap();
+    assert!(0.0 < figure("records/s acknowledged"), "{shown}");
+    assert!(0.0 < figure("brokers' CPU s per million records"), "{shown}");
+    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+}
+
+/// Histograms of openraft and sled that nobody reads took 27 and 21 MB.
+#[test]
+fn a_controller_at_rest_has_little_memory_of_its_own() {
+    let cluster = Cluster::builder().start().unwrap();
+    let bytes = cluster.figures(cluster.controllers()[0]).unwrap().own_bytes;
+    assert!(bytes < 20_000_000, "{bytes} bytes");
 }

@@ -23,8 +23,13 @@ pub struct BenchArgs {
 /// What else can be measured.
 #[derive(Debug, Subcommand)]
 pub enum BenchCommand {
-    /// Start Millrace and Apache Kafka in turn, twice each, on this machine, and compare them in named cells.
+    /// Start Millrace, Apache Kafka and the floor in turn on this machine, and compare them in named cells.
     Compare(CompareArgs),
+    /// Put a load on a program that only takes the requests, writes their bytes and answers: the least that this machine needs.
+    Floor(FloorArgs),
+    /// That program.
+    #[command(hide = true)]
+    Sink(SinkArgs),
 }
 
 /// Options of one load on a cluster that runs.
@@ -36,6 +41,24 @@ pub struct RunArgs {
     /// A topic to use; left out, one is made and deleted again.
     #[arg(long, value_name = "NAME")]
     pub topic: Option<String>,
+    /// The load.
+    #[command(flatten)]
+    pub load: LoadArgs,
+    /// Read nothing, neither beside the writing nor afterwards.
+    #[arg(long)]
+    pub write_only: bool,
+    /// Processes whose CPU and memory count as the brokers'; left out, those on this machine that listen where the
+    /// brokers are.
+    #[arg(long = "pid", value_name = "PID")]
+    pub pids: Vec<List<u32>>,
+    /// Where brokers elsewhere give their CPU, memory and stages, HOST:PORT of their metrics.
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "pids")]
+    pub metrics: Vec<List<crate::address::Address>>,
+}
+
+/// What is written, and where to.
+#[derive(Debug, Args)]
+pub struct LoadArgs {
     /// Partitions of the topic that is made.
     #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(i32).range(1..=10_000))]
     pub partitions: i32,
@@ -51,13 +74,30 @@ pub struct RunArgs {
     /// Bytes of a record's value.
     #[arg(long, value_name = "BYTES", default_value_t = 1024, value_parser = clap::value_parser!(u32).range(32..=900_000))]
     pub record_size: u32,
-    /// Processes whose CPU and memory count as the brokers'; left out, those on this machine that listen where the
-    /// brokers are.
-    #[arg(long = "pid", value_name = "PID")]
-    pub pids: Vec<List<u32>>,
-    /// Where brokers elsewhere give their CPU and memory, HOST:PORT of their metrics.
-    #[arg(long, value_name = "HOST:PORT", conflicts_with = "pids")]
-    pub metrics: Vec<List<crate::address::Address>>,
+}
+
+/// Options of `bench floor`.
+#[derive(Debug, Args)]
+pub struct FloorArgs {
+    /// The load.
+    #[command(flatten)]
+    pub load: LoadArgs,
+    /// Where the files are written, on the disk that is to be measured; they are removed at the end.
+    #[arg(long, value_name = "DIR", default_value = "./millrace-bench")]
+    pub dir: PathBuf,
+}
+
+/// What the program of the floor is told.
+#[derive(Debug, Args)]
+pub struct SinkArgs {
+    /// Where it writes.
+    pub dir: PathBuf,
+    /// How many partitions each connection has.
+    pub partitions: usize,
+    /// How often each byte is written.
+    pub copies: usize,
+    /// Bytes of a full batch.
+    pub batch_bytes: usize,
 }
 
 /// How a load looks: what a stock Java producer of Kafka 4.4 does by default.
@@ -103,6 +143,9 @@ pub struct CompareArgs {
     /// How the loads look.
     #[command(flatten)]
     pub shape: ShapeArgs,
+    /// How often each cell is measured on each system; their order changes from round to round.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=30))]
+    pub rounds: u8,
     /// The folder with Apache Kafka's jars; left out, the cache that `mvn` fills, as the message says where they are missing.
     #[arg(long, value_name = "DIR", env = "KAFKA_LIB")]
     pub kafka_lib: Option<PathBuf>,

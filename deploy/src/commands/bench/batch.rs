@@ -65,6 +65,11 @@ impl Template {
         self.sizes.len() - 1
     }
 
+    /// How many bytes a full batch has.
+    pub fn bytes_max(&self) -> usize {
+        self.bytes.len()
+    }
+
     /// A batch of the first `count` records.
     pub fn batch(&self, count: usize, time_ms: i64, producer: Option<ProducerState>, stamp: Stamp) -> Bytes {
         let size = self.sizes[count];

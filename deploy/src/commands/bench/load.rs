@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 use std::thread;
 
+use host::Process;
 use wire::ApiKey;
 
-use super::args::ShapeArgs;
+use super::args::{LoadArgs, ShapeArgs};
 use super::batch::Template;
 use super::figures::{Quantiles, Times};
 use super::gauge::Gauge;
 use super::link::Links;
 use super::process::{self, Usage, Watched};
+use super::stages::Stages;
 use super::target::{Leader, Target};
 use super::{read, write};
 use crate::address::Address;
@@ -28,8 +30,33 @@ pub struct Load {
     pub record_size: usize,
     /// Records a second, read as they come; none for as many as it takes, read afterwards.
     pub rate: Option<u64>,
+    /// Whether anything is read.
+    pub reads: bool,
     /// Everything else.
     pub shape: ShapeArgs,
+}
+
+impl Load {
+    /// As a command line says.
+    pub fn of(args: &LoadArgs, reads: bool) -> Load {
+        Load {
+            record_size: args.record_size as usize,
+            rate: args.rate,
+            reads,
+            shape: args.shape.clone(),
+        }
+    }
+}
+
+/// What is looked at during a load.
+#[derive(Debug, Clone)]
+pub struct Eyes {
+    /// Whose CPU and memory count as the brokers'.
+    pub brokers: Watched,
+    /// Where the brokers show their stage clocks, if they do.
+    pub pages: Vec<Address>,
+    /// All processes of the cluster, where they are known.
+    pub everything: Vec<Process>,
 }
 
 /// What came out.
@@ -45,6 +72,10 @@ pub struct Measured {
     pub end_to_end: Option<Quantiles>,
     /// What writing, and reading where it went on beside it, cost.
     pub cost: Cost,
+    /// Where the brokers' time went, if they tell.
+    pub stages: Option<Stages>,
+    /// Memory of all processes of the cluster together at the end of the writing, in bytes.
+    pub memory_together: Option<u64>,
     /// Reading afterwards.
     pub read: Option<ReadBack>,
 }
@@ -85,11 +116,8 @@ pub async fn brokers(access: &Access) -> Result<Vec<Address>, Failure> {
 ///
 /// # Errors
 /// When the cluster cannot be asked, or a record is refused or lost.
-pub async fn run(access: &Access, topic: &str, load: &Load, watched: &Watched) -> Result<Measured, Failure> {
-    if load.shape.acks == Acks::None {
-        let line = "--acks 0: there is no time to an acknowledgement that never comes".to_owned();
-        return Err(Failure::Usage(vec![line]));
-    }
+pub async fn run(access: &Access, topic: &str, load: &Load, eyes: &Eyes) -> Result<Measured, Failure> {
+    expect_answers(load)?;
     let mut cluster = Cluster::connect(access).await?;
     let topic = cluster.topic(topic).await?;
     let all: Vec<i32> = topic.leaders.keys().copied().collect();
@@ -102,15 +130,39 @@ pub async fn run(access: &Access, topic: &str, load: &Load, watched: &Watched) -
             .collect())
     };
     let starts = ends().await?;
-    let (job, begin, eyes) = (load.clone(), starts.clone(), watched.clone());
-    let loaded = target.clone();
-    let mut measured = on_threads(move || measure(&loaded, &job, &begin, &eyes)).await?;
-    if load.rate.is_none() {
+    let mut measured = write(&target, load, &starts, eyes).await?;
+    if load.reads && load.rate.is_none() {
         let ends = ends().await?;
-        let (job, eyes) = (load.clone(), watched.clone());
-        measured.read = Some(on_threads(move || read_back(&target, &job, &starts, &ends, &eyes)).await?);
+        let (job, brokers) = (load.clone(), eyes.brokers.clone());
+        measured.read = Some(on_threads(move || read_back(&target, &job, &starts, &ends, &brokers)).await?);
     }
     Ok(measured)
+}
+
+/// Whether the load can be measured.
+///
+/// # Errors
+/// Where nothing is acknowledged.
+pub fn expect_answers(load: &Load) -> Result<(), Failure> {
+    let line = "--acks 0: there is no time to an acknowledgement that never comes";
+    match load.shape.acks {
+        Acks::None => Err(Failure::Usage(vec![line.to_owned()])),
+        _ => Ok(()),
+    }
+}
+
+/// Writes, and reads beside it from `starts` on where the load does.
+///
+/// # Errors
+/// When a record is refused or lost.
+pub async fn write(
+    target: &Target,
+    load: &Load,
+    starts: &BTreeMap<i32, i64>,
+    eyes: &Eyes,
+) -> Result<Measured, Failure> {
+    let (target, load, starts, eyes) = (target.clone(), load.clone(), starts.clone(), eyes.clone());
+    on_threads(move || measure(&target, &load, &starts, &eyes)).await
 }
 
 async fn on_threads<T: Send + 'static>(
@@ -162,14 +214,14 @@ fn measure(
     target: &Target,
     load: &Load,
     starts: &BTreeMap<i32, i64>,
-    watched: &Watched,
+    eyes: &Eyes,
 ) -> Result<Measured, Failure> {
     let template = Template::new(load.record_size, load.shape.batch_size as usize);
     let partitions: usize = target.leaders.iter().map(|leader| leader.partitions.len()).sum();
     let gauge = Gauge::new(&load.shape);
     let gauge = &gauge;
     let (mut acks, mut seen, mut records) = (Times::new(), Times::new(), 0);
-    let cost = thread::scope(|scope| {
+    let (cost, stages, memory_together) = thread::scope(|scope| {
         let mut writers = Vec::new();
         let mut readers = Vec::new();
         for leader in &target.leaders {
@@ -184,15 +236,12 @@ fn measure(
                 rate,
             };
             writers.push(scope.spawn(move || writer.run()));
-            if load.rate.is_some() {
+            if load.reads && load.rate.is_some() {
                 let from = of_leader(starts, leader);
                 readers.push(scope.spawn(move || read::follow(gauge, target, leader, from)));
             }
         }
-        gauge.clock.sleep_until(gauge.window.0);
-        let before = (watched.usage(), process::own());
-        gauge.clock.sleep_until(gauge.window.1);
-        let cost = cost_since(before, (watched.usage(), process::own()));
+        let seen_meanwhile = watch(gauge, eyes);
         gauge.end();
         for writer in writers {
             let written = writer
@@ -208,7 +257,7 @@ fn measure(
                 .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
             seen.merge(&read.times);
         }
-        cost
+        seen_meanwhile
     });
     gauge.outcome()?;
     let seconds = (gauge.window.1 - gauge.window.0) as f64 / 1e9;
@@ -218,8 +267,24 @@ fn measure(
         ack: acks.quantiles(),
         end_to_end: seen.quantiles(),
         cost,
+        stages,
+        memory_together,
         read: None,
     })
+}
+
+/// Looks when it begins to count, and when it ends. What a look at the stages costs the brokers falls outside.
+fn watch(gauge: &Gauge, eyes: &Eyes) -> (Cost, Option<Stages>, Option<u64>) {
+    const AHEAD_NS: u64 = 50_000_000;
+    gauge.clock.sleep_until(gauge.window.0.saturating_sub(AHEAD_NS));
+    let stages = Stages::read(&eyes.pages);
+    gauge.clock.sleep_until(gauge.window.0);
+    let before = (eyes.brokers.usage(), process::own());
+    gauge.clock.sleep_until(gauge.window.1);
+    let cost = cost_since(before, (eyes.brokers.usage(), process::own()));
+    let memory = process::memory_together(&eyes.everything);
+    let stages = stages.and_then(|before| Some(Stages::read(&eyes.pages)?.since(&before)));
+    (cost, stages, memory)
 }
 
 /// Reads everything that was written, from all leaders at once.

@@ -8,6 +8,7 @@ mod batch;
 mod clock;
 pub mod compare;
 mod figures;
+mod floor;
 mod gauge;
 mod link;
 mod load;
@@ -16,6 +17,7 @@ mod read;
 mod report;
 mod schedule;
 mod sealed;
+mod stages;
 mod target;
 mod write;
 
@@ -27,7 +29,7 @@ use crate::terminal::{Style, say, say_json};
 use crate::typed::all;
 
 use args::{BenchArgs, BenchCommand, RunArgs};
-use load::{Load, Measured};
+use load::{Eyes, Load, Measured};
 use process::Watched;
 
 /// Measures and shows.
@@ -38,33 +40,56 @@ pub async fn run(args: &BenchArgs, style: Style) -> Result<(), Failure> {
     match &args.command {
         None => one(&args.run, style).await,
         Some(BenchCommand::Compare(args)) => compare::run(args, style).await,
+        Some(BenchCommand::Floor(args)) => {
+            let load = Load::of(&args.load, false);
+            let files = (args.load.partitions, args.load.replication_factor);
+            show(&load, &floor::run(&args.dir, files, &load).await?, style);
+            Ok(())
+        }
+        Some(BenchCommand::Sink(args)) => floor::sink::run(args),
     }
 }
 
 async fn one(args: &RunArgs, style: Style) -> Result<(), Failure> {
-    let load = Load {
-        record_size: args.record_size as usize,
-        rate: args.rate,
-        shape: args.shape.clone(),
-    };
+    let load = Load::of(&args.load, !args.write_only);
     let access = args.at.access()?;
     let name = match &args.topic {
         Some(name) => name.clone(),
-        None => scratch::create(&access, "bench", args.partitions, args.replication_factor).await?,
+        None => {
+            scratch::create(
+                &access,
+                "bench",
+                args.load.partitions,
+                args.load.replication_factor,
+            )
+            .await?
+        }
     };
-    let watched = match (args.metrics.is_empty(), args.pids.is_empty()) {
+    let brokers = match (args.metrics.is_empty(), args.pids.is_empty()) {
         (false, _) => Watched::Metrics(all(&args.metrics)),
         (true, false) => Watched::Processes(all(&args.pids).into_iter().map(Process::of).collect()),
         (true, true) => Watched::listening(&load::brokers(&access).await?),
     };
-    let measured = load::run(&access, &name, &load, &watched).await;
+    let pages = match &brokers {
+        Watched::Metrics(pages) => pages.clone(),
+        Watched::Processes(_) => stages::pages(&access).await,
+    };
+    let eyes = Eyes {
+        brokers,
+        pages,
+        everything: Vec::new(),
+    };
+    let measured = load::run(&access, &name, &load, &eyes).await;
     if args.topic.is_none() {
         scratch::delete(&access, &name).await?;
     }
-    let measured: Measured = measured?;
-    match style {
-        Style::Json => say_json(&report::json(&load, &measured)),
-        Style::Text => report::lines(&load, &measured).iter().for_each(|line| say(line)),
-    }
+    show(&load, &measured?, style);
     Ok(())
+}
+
+fn show(load: &Load, measured: &Measured, style: Style) {
+    match style {
+        Style::Json => say_json(&report::json(load, measured)),
+        Style::Text => report::lines(load, measured).iter().for_each(|line| say(line)),
+    }
 }

@@ -62,6 +62,12 @@ pub fn own() -> Option<Usage> {
     of_process(Process::of(std::process::id()))
 }
 
+/// The memory of these processes together, in bytes: what they share is counted once.
+pub fn memory_together(processes: &[Process]) -> Option<u64> {
+    let shares = processes.iter().map(|process| process.share_of_memory());
+    shares.sum::<Option<u64>>().filter(|bytes| 0 < *bytes)
+}
+
 fn is_here(address: &Address) -> bool {
     let resolved = (address.host.as_str(), address.port).to_socket_addrs();
     // An address is this machine's if a socket can be bound to it.
@@ -81,6 +87,11 @@ fn of_process(process: Process) -> Option<Usage> {
 }
 
 fn of_page(address: &Address) -> Option<Usage> {
+    of_text(&page(address)?)
+}
+
+/// The metrics that are served there.
+pub fn page(address: &Address) -> Option<String> {
     let mut all = (address.host.as_str(), address.port).to_socket_addrs().ok()?;
     let mut stream = all.find_map(|one| TcpStream::connect_timeout(&one, PATIENCE).ok())?;
     stream.set_read_timeout(Some(PATIENCE)).ok()?;
@@ -88,20 +99,21 @@ fn of_page(address: &Address) -> Option<Usage> {
     stream.write_all(request.as_bytes()).ok()?;
     let mut text = String::new();
     stream.take(64 << 20).read_to_string(&mut text).ok()?;
-    of_text(&text)
+    Some(text)
+}
+
+/// The value of a series, named with its labels, in a page in the Prometheus format.
+pub fn value(page: &str, series: &str) -> Option<f64> {
+    let mut lines = page.lines();
+    let line = lines.find_map(|line| line.strip_prefix(series)?.strip_prefix(' '))?;
+    line.split_whitespace().next()?.parse().ok()
 }
 
 /// What a page in the Prometheus format says under the names that every client library uses.
 fn of_text(text: &str) -> Option<Usage> {
-    let value = |name: &str| {
-        let line = text
-            .lines()
-            .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
-        line.split_whitespace().next()?.parse::<f64>().ok()
-    };
     Some(Usage {
-        cpu_seconds: value("process_cpu_seconds_total")?,
-        rss_bytes: value("process_resident_memory_bytes")? as u64,
+        cpu_seconds: value(text, "process_cpu_seconds_total")?,
+        rss_bytes: value(text, "process_resident_memory_bytes")? as u64,
     })
 }
 

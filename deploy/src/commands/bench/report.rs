@@ -4,7 +4,11 @@ use serde_json::{Value, json};
 
 use super::figures::Quantiles;
 use super::load::{Cost, Load, Measured};
+use super::stages::Stages;
 use crate::terminal::table::table;
+
+/// The figure that the floor is there for.
+pub const BROKERS_CPU: &str = "brokers' CPU s per million records";
 
 /// Which way a figure is good.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,12 +59,10 @@ pub fn figures(load: &Load, measured: &Measured) -> Vec<Figure> {
         "end to end max ms",
     ];
     all.extend(times(names, measured.end_to_end));
-    let names = [
-        "brokers' CPU s per million records",
-        "this client's CPU s per million records",
-    ];
+    let names = [BROKERS_CPU, "this client's CPU s per million records"];
     all.extend(cost(names, &measured.cost, measured.records));
-    all.extend(rss(&measured.cost));
+    all.extend(memory("brokers' memory MiB", measured.cost.brokers_rss));
+    all.extend(memory("all processes' memory MiB", measured.memory_together));
     if let Some(read) = &measured.read {
         all.push(figure(
             "records/s read",
@@ -76,7 +78,8 @@ pub fn figures(load: &Load, measured: &Measured) -> Vec<Figure> {
     all
 }
 
-const fn figure(name: &'static str, value: f64, better: Better) -> Figure {
+/// One figure.
+pub const fn figure(name: &'static str, value: f64, better: Better) -> Figure {
     Figure { name, value, better }
 }
 
@@ -97,12 +100,9 @@ fn cost(names: [&'static str; 2], cost: &Cost, records: u64) -> Vec<Figure> {
         .collect()
 }
 
-fn rss(cost: &Cost) -> Option<Figure> {
-    Some(figure(
-        "brokers' memory MiB",
-        cost.brokers_rss? as f64 / f64::from(1 << 20),
-        Better::Less,
-    ))
+/// So many bytes, where they are known.
+pub fn memory(name: &'static str, bytes: Option<u64>) -> Option<Figure> {
+    Some(figure(name, bytes? as f64 / f64::from(1 << 20), Better::Less))
 }
 
 /// What was done, in words.
@@ -132,8 +132,9 @@ pub fn described(load: &Load) -> Vec<String> {
             load.record_size, shape.batch_size
         ),
         format!(
-            "acks={}, {idempotent}; {} s measured after {} s of the same",
+            "acks={}, {idempotent}{}; {} s measured after {} s of the same",
             shape.acks.number(),
+            if load.reads { "" } else { ", nothing is read" },
             shape.seconds,
             shape.warm_up
         ),
@@ -148,6 +149,7 @@ pub fn lines(load: &Load, measured: &Measured) -> Vec<String> {
         .map(|figure| vec![figure.name.to_owned(), number(figure.value)])
         .collect();
     lines.extend(table(&["figure", ""], &rows));
+    lines.extend(measured.stages.iter().flat_map(Stages::lines));
     if measured.cost.brokers_cpu.is_none() {
         lines.push(
             "the brokers' CPU is unknown: name their processes with --pid, or their pages with --metrics"
@@ -164,7 +166,13 @@ pub fn json(load: &Load, measured: &Measured) -> Value {
         .iter()
         .map(|figure| (figure.name.to_owned(), figure.value.into()))
         .collect();
-    json!({ "load": described(load), "seconds": measured.seconds, "records": measured.records, "figures": figures })
+    json!({
+        "load": described(load),
+        "seconds": measured.seconds,
+        "records": measured.records,
+        "figures": figures,
+        "stages": measured.stages.as_ref().map(Stages::json),
+    })
 }
 
 /// Three digits that matter, and thousands told apart.

@@ -11,20 +11,24 @@ use crate::binaries::binary;
 use crate::kafka;
 use crate::show::{Board, at_least};
 
-/// The names of all cells, as `--cell` takes them.
-const CELLS: [&str; 8] = [
+/// The loads in plain text, as `--cell` takes them.
+const CELLS: [&str; 12] = [
     "rf1-100b-full",
     "rf1-100b-half",
     "rf1-1k-full",
     "rf1-1k-half",
+    "rf1-1k-small",
+    "rf1-1k-calm",
     "rf3-100b-full",
     "rf3-100b-half",
     "rf3-1k-full",
     "rf3-1k-half",
+    "rf3-1k-small",
+    "rf3-1k-calm",
 ];
 
 /// How long all of it may take.
-const MINUTES_MAX: u64 = 30;
+const MINUTES_MAX: u64 = 75;
 
 /// One row a cell, from one run of the command; and one for the run.
 pub fn rows(board: &mut Board) {
@@ -82,7 +86,7 @@ fn compare(cells: &[&str]) -> Result<(Value, String)> {
     Ok((all.clone(), lines.collect::<Vec<_>>().join("\n")))
 }
 
-/// The figures of a cell: twice of each system, of enough records.
+/// The figures of a cell: three times of each system, of enough records.
 fn judged(all: &Value, cell: &str) -> Result<String> {
     let cells = all["cells"].as_array().context("cells")?;
     let outcome = cells
@@ -98,8 +102,8 @@ fn judged(all: &Value, cell: &str) -> Result<String> {
         };
         let (theirs, ours) = (values("kafka"), values("millrace"));
         ensure!(
-            theirs.len() == 2 && ours.len() == 2,
-            "{figure}: not measured twice on both"
+            theirs.len() == 3 && ours.len() == 3,
+            "{figure}: not measured three times on both"
         );
         let name = figure["figure"].as_str().unwrap_or_default();
         if name == "records/s acknowledged" {
@@ -107,7 +111,7 @@ fn judged(all: &Value, cell: &str) -> Result<String> {
                 .iter()
                 .chain(&ours)
                 .fold(f64::MAX, |least, value| least.min(*value));
-            at_least("records/s", least as u64, 1000_u64)?;
+            at_least("records/s", least as u64, 900_u64)?;
         }
         let ratio = figure["times_better"].as_f64();
         if let Some(ratio) = ratio {

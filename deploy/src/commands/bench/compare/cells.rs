@@ -1,5 +1,8 @@
 //! The cells that are compared, by name.
 
+/// Partitions of the topic of every load.
+pub const PARTITIONS: i32 = 12;
+
 /// How hard a cluster is driven.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Drive {
@@ -7,6 +10,12 @@ pub enum Drive {
     Full,
     /// Half of what Apache Kafka took at full load, as an open loop, read as it comes.
     Half,
+    /// 10,000 records a second without lingering, so that requests are small; nobody reads.
+    Small,
+    /// 1,000 records a second without lingering, read as they come.
+    Calm,
+    /// No load: a broker with 10,000 partitions is started again.
+    Restart,
 }
 
 /// How clients speak to brokers.
@@ -58,16 +67,21 @@ const fn over_tls(name: &'static str, mut plain: Cell) -> Cell {
 }
 
 /// All of them. Names that begin alike stand together.
-pub const CELLS: [Cell; 9] = [
+pub const CELLS: [Cell; 14] = [
     cell("rf1-100b-full", 1, 100, Drive::Full),
     cell("rf1-100b-half", 1, 100, Drive::Half),
     cell("rf1-1k-full", 1, 1024, Drive::Full),
     cell("rf1-1k-half", 1, 1024, Drive::Half),
+    cell("rf1-1k-small", 1, 1024, Drive::Small),
+    cell("rf1-1k-calm", 1, 1024, Drive::Calm),
     cell("rf3-100b-full", 3, 100, Drive::Full),
     cell("rf3-100b-half", 3, 100, Drive::Half),
     cell("rf3-1k-full", 3, 1024, Drive::Full),
     cell("rf3-1k-half", 3, 1024, Drive::Half),
+    cell("rf3-1k-small", 3, 1024, Drive::Small),
+    cell("rf3-1k-calm", 3, 1024, Drive::Calm),
     over_tls("tls-rf1-1k-full", cell("", 1, 1024, Drive::Full)),
+    cell("restart", 1, 100, Drive::Restart),
 ];
 
 /// The cells whose names begin so.
@@ -92,9 +106,9 @@ mod tests {
 
     #[test]
     fn cells_are_chosen_by_how_their_names_begin() {
-        assert_eq!(named("rf3-1k-half").unwrap(), &CELLS[7..8]);
-        assert_eq!(named("tls").unwrap(), &CELLS[8..]);
-        assert_eq!(named("rf1").unwrap(), &CELLS[..4]);
+        assert_eq!(named("rf3-1k-half").unwrap(), &CELLS[9..10]);
+        assert_eq!(named("tls").unwrap(), &CELLS[12..13]);
+        assert_eq!(named("rf1").unwrap(), &CELLS[..6]);
         assert_eq!(named("rf1-100b").unwrap().len(), 2);
         assert!(named("rf2").is_err());
     }

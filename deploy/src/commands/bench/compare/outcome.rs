@@ -1,16 +1,15 @@
-//! What a comparison comes to: the figures of both systems side by side, and how many times better ours are.
+//! What a comparison comes to: what was run and how, each cell as a table, and the worst and the best of them.
 
 use serde_json::{Value, json};
 
-use super::cells::{Cell, Drive, Protocol, Setup};
+use super::cells::{Cell, Drive, PARTITIONS, Protocol, Setup};
+use super::restart;
+use super::runs::{Compared, Run, Runs};
 use super::systems::System;
 use crate::commands::bench::args::ShapeArgs;
-use crate::commands::bench::load::{Load, Measured};
-use crate::commands::bench::report::{Better, Figure, described, figures, number};
+use crate::commands::bench::report::number;
+use crate::commands::bench::stages::Stages;
 use crate::terminal::table::{counted, table};
-
-/// By which figure cells are put in order.
-const HEADLINES: [&str; 2] = ["records/s acknowledged", "end to end p99 ms"];
 
 /// One start of a cluster.
 #[derive(Debug, Clone)]
@@ -29,62 +28,51 @@ pub struct Start {
 #[derive(Debug)]
 pub struct Comparison {
     shape: ShapeArgs,
+    rounds: u8,
     cells: Vec<CellOutcome>,
     /// All starts, in order.
     pub starts: Vec<Start>,
     /// What each system's broker was told, by cluster.
-    pub configurations: Vec<(System, Setup, Vec<String>)>,
+    configurations: Vec<(System, Setup, Vec<String>)>,
 }
 
 #[derive(Debug)]
 struct CellOutcome {
     cell: Cell,
     load: Vec<String>,
-    runs: Vec<(System, Vec<Figure>)>,
-}
-
-/// One figure of both systems.
-#[derive(Debug, Clone, PartialEq)]
-struct Pair {
-    name: &'static str,
-    kafka: Vec<f64>,
-    millrace: Vec<f64>,
-    /// How many times better ours is, of the means; below 1 it is worse.
-    ratio: Option<f64>,
-}
-
-/// A run in a few words, while others go on.
-pub fn brief(load: &Load, measured: &Measured) -> String {
-    let shown = figures(load, measured);
-    let few = shown.iter().filter(|one| {
-        one.name.contains("records/s") || one.name.contains("p99 ms") || one.name.contains("brokers' CPU")
-    });
-    few.map(|one| format!("{} {}", number(one.value), one.name))
-        .collect::<Vec<_>>()
-        .join(", ")
+    runs: Runs,
 }
 
 impl Comparison {
     /// Of these cells; nothing is measured yet.
-    pub fn new(cells: &[Cell], shape: &ShapeArgs) -> Self {
+    pub fn new(cells: &[Cell], shape: &ShapeArgs, rounds: u8) -> Self {
         let cells = cells.iter().map(|cell| CellOutcome {
             cell: *cell,
             load: Vec::new(),
-            runs: Vec::new(),
+            runs: Runs::default(),
         });
         Self {
             shape: shape.clone(),
+            rounds,
             cells: cells.collect(),
             starts: Vec::new(),
             configurations: Vec::new(),
         }
     }
 
-    /// Takes a run.
-    pub fn add(&mut self, cell: &Cell, system: System, load: &Load, measured: &Measured) {
+    /// Takes what a system's broker is told.
+    pub fn configured(&mut self, system: System, setup: Setup, lines: Vec<String>) {
+        let told = (system, setup, lines);
+        if !self.configurations.contains(&told) {
+            self.configurations.push(told);
+        }
+    }
+
+    /// Takes a run of this load.
+    pub fn add(&mut self, cell: &Cell, load: Vec<String>, run: Run) {
         if let Some(outcome) = self.cells.iter_mut().find(|one| one.cell == *cell) {
-            outcome.load = described(load);
-            outcome.runs.push((system, figures(load, measured)));
+            outcome.load = load;
+            outcome.runs.0.push(run);
         }
     }
 
@@ -94,15 +82,7 @@ impl Comparison {
         lines.extend(self.start_lines());
         for outcome in &self.cells {
             lines.push(String::new());
-            lines.push(format!(
-                "{}: 12 partitions, {}",
-                outcome.cell.name,
-                counted(outcome.cell.setup.nodes, "broker")
-            ));
-            lines.extend(outcome.load.iter().map(|line| format!("  {line}")));
-            let rows: Vec<Vec<String>> = outcome.pairs().iter().map(row).collect();
-            let heading = ["figure", "Apache Kafka", "Millrace", "times better"];
-            lines.extend(table(&heading, &rows).iter().map(|line| format!("  {line}")));
+            lines.extend(outcome.lines());
         }
         lines.push(String::new());
         lines.extend(self.summary());
@@ -121,9 +101,11 @@ impl Comparison {
             lines.extend(configuration.iter().map(|line| format!("  {line}")));
         }
         lines.push(format!(
-            "rounds: Apache Kafka, Millrace, Apache Kafka, Millrace, each on an empty disk and alone; {} s of every \
-             load before {} s that count",
-            self.shape.warm_up, self.shape.seconds
+            "{} in changing order, each system alone, on an empty disk and warmed by two loads; before each cell dirty pages are \
+             written back, then {} s of its load come before {} s that count",
+            counted(self.rounds, "round"),
+            self.shape.warm_up,
+            self.shape.seconds
         ));
         lines.push(String::new());
         lines
@@ -158,19 +140,10 @@ impl Comparison {
     }
 
     fn summary(&self) -> Vec<String> {
-        let mut ranked: Vec<(&str, Pair)> = self
-            .cells
-            .iter()
-            .filter_map(|outcome| Some((outcome.cell.name, outcome.headline()?)))
-            .collect();
-        ranked.sort_by(|(_, one), (_, other)| {
-            one.ratio
-                .partial_cmp(&other.ratio)
-                .unwrap_or(std::cmp::Ordering::Equal)
-        });
-        let line = |what: &str, (name, pair): &(&str, Pair)| {
-            let ratio = pair.ratio.map_or_else(|| "-".to_owned(), number);
-            format!("{what} cell: {name}, {} {ratio} times better", pair.name)
+        let mut ranked: Vec<_> = self.cells.iter().filter_map(CellOutcome::headline).collect();
+        ranked.sort_by(|(.., one), (.., other)| one.total_cmp(other));
+        let line = |what: &str, (cell, figure, ratio): &(&str, &str, f64)| {
+            format!("{what} cell: {cell}, {figure} {} times better", number(*ratio))
         };
         match ranked.as_slice() {
             [] => Vec::new(),
@@ -181,10 +154,10 @@ impl Comparison {
 
     /// As JSON.
     pub fn json(&self) -> Value {
-        let pair = |pair: &Pair| json!({ "figure": pair.name, "kafka": pair.kafka, "millrace": pair.millrace, "times_better": pair.ratio });
         let cells = self.cells.iter().map(|outcome| {
-            let pairs: Vec<Value> = outcome.pairs().iter().map(pair).collect();
-            json!({ "cell": outcome.cell.name, "load": outcome.load, "figures": pairs })
+            let figures: Vec<Value> = outcome.runs.compared().iter().map(Compared::json).collect();
+            let stages = outcome.runs.stages().as_ref().map(Stages::json);
+            json!({ "cell": outcome.cell.name, "load": outcome.load, "figures": figures, "stages": stages })
         });
         let starts = self.starts.iter().map(|start| {
             json!({
@@ -209,122 +182,41 @@ impl Comparison {
 }
 
 impl CellOutcome {
-    fn pairs(&self) -> Vec<Pair> {
-        let first = self
+    fn lines(&self) -> Vec<String> {
+        let brokers = counted(self.cell.setup.nodes, "broker");
+        let title = match self.cell.drive {
+            Drive::Restart => format!("{}: {brokers}", self.cell.name),
+            _ => format!("{}: {PARTITIONS} partitions, {brokers}", self.cell.name),
+        };
+        let rows: Vec<Vec<String>> = self.runs.compared().iter().map(Compared::row).collect();
+        let stages = self
             .runs
-            .first()
-            .map(|(_, figures)| figures.as_slice())
+            .stages()
+            .map(|stages| stages.lines())
             .unwrap_or_default();
-        first.iter().map(|figure| self.pair(figure)).collect()
+        let body = [self.load.clone(), table(&Compared::HEADING, &rows), stages].concat();
+        let body = body.iter().map(|line| format!("  {line}"));
+        std::iter::once(title).chain(body).collect()
     }
 
-    fn pair(&self, figure: &Figure) -> Pair {
-        let of = |system: System| -> Vec<f64> {
-            let runs = self.runs.iter().filter(|(ran, _)| *ran == system);
-            runs.flat_map(|(_, figures)| figures.iter().filter(|one| one.name == figure.name))
-                .map(|one| one.value)
-                .collect()
-        };
-        let (kafka, millrace) = (of(System::Kafka), of(System::Millrace));
-        let mean = |values: &[f64]| values.iter().sum::<f64>() / values.len() as f64;
-        let (good, bad) = match figure.better {
-            Better::More => (mean(&millrace), mean(&kafka)),
-            Better::Less => (mean(&kafka), mean(&millrace)),
-        };
-        // The client's own cost says how much the figures are worth, not which system is better.
-        let judged = !figure.name.starts_with("this client") && !kafka.is_empty() && !millrace.is_empty();
-        let ratio = (judged && 0.0 < bad).then_some(good / bad);
-        Pair {
-            name: figure.name,
-            kafka,
-            millrace,
-            ratio,
-        }
-    }
-
-    fn headline(&self) -> Option<Pair> {
+    /// The cell, the figure by which it is put in order, and how many times better ours is.
+    fn headline(&self) -> Option<(&'static str, &'static str, f64)> {
         let wanted = match self.cell.drive {
-            Drive::Full => HEADLINES[0],
-            Drive::Half => HEADLINES[1],
+            Drive::Full => "records/s acknowledged",
+            Drive::Half | Drive::Calm => "end to end p99 ms",
+            Drive::Small => "ack p99 ms, from due",
+            Drive::Restart => restart::CLEAN,
         };
-        self.pairs()
-            .into_iter()
-            .find(|pair| pair.name == wanted && pair.ratio.is_some())
+        let compared = self.runs.compared().into_iter().find(|one| one.name == wanted)?;
+        Some((self.cell.name, wanted, compared.times_better()?))
     }
-}
-
-fn row(pair: &Pair) -> Vec<String> {
-    let shown = |values: &[f64]| {
-        values
-            .iter()
-            .map(|value| number(*value))
-            .collect::<Vec<_>>()
-            .join(" / ")
-    };
-    let ratio = pair.ratio.map_or_else(|| "-".to_owned(), number);
-    vec![
-        pair.name.to_owned(),
-        shown(&pair.kafka),
-        shown(&pair.millrace),
-        ratio,
-    ]
 }
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use crate::commands::bench::compare::cells::CELLS;
-
-    fn outcome(
-        cell: usize,
-        name: &'static str,
-        better: Better,
-        kafka: &[f64],
-        millrace: &[f64],
-    ) -> CellOutcome {
-        let run = |system, value: &f64| {
-            (
-                system,
-                vec![Figure {
-                    name,
-                    value: *value,
-                    better,
-                }],
-            )
-        };
-        let mut runs: Vec<_> = kafka.iter().map(|value| run(System::Kafka, value)).collect();
-        runs.extend(millrace.iter().map(|value| run(System::Millrace, value)));
-        CellOutcome {
-            cell: CELLS[cell],
-            load: vec![],
-            runs,
-        }
-    }
-
-    #[test]
-    fn more_is_better_or_less_is_and_the_means_are_compared() {
-        let rate = outcome(0, HEADLINES[0], Better::More, &[100.0, 300.0], &[400.0, 400.0])
-            .headline()
-            .unwrap();
-        assert_eq!(rate.ratio, Some(2.0));
-        let time = outcome(1, HEADLINES[1], Better::Less, &[4.0, 6.0], &[10.0, 10.0])
-            .headline()
-            .unwrap();
-        assert_eq!(time.ratio, Some(0.5));
-    }
-
-    #[test]
-    fn the_clients_own_cost_is_shown_and_not_judged() {
-        let own = outcome(
-            0,
-            "this client's CPU s per million records",
-            Better::Less,
-            &[1.0],
-            &[2.0],
-        );
-        assert_eq!(own.pairs()[0].ratio, None);
-    }
+    use crate::commands::bench::report::Better;
 
     #[test]
     fn the_worst_and_the_best_cell_are_named() {
@@ -332,11 +224,10 @@ mod tests {
         let crate::args::Command::Bench(args) = shape.command else {
             panic!("bench is bench")
         };
-        let mut comparison = Comparison::new(&[], &args.run.shape);
-        comparison.cells = vec![
-            outcome(0, HEADLINES[0], Better::More, &[100.0], &[300.0]),
-            outcome(1, HEADLINES[1], Better::Less, &[5.0], &[10.0]),
-        ];
+        let mut comparison = Comparison::new(&CELLS[..2], &args.run.load.shape, 1);
+        comparison.cells[0].runs =
+            Runs::of_one("records/s acknowledged", Better::More, [&[100.0], &[300.0], &[]]);
+        comparison.cells[1].runs = Runs::of_one("end to end p99 ms", Better::Less, [&[5.0], &[10.0], &[]]);
         assert_eq!(
             comparison.summary(),
             [

@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use host::{Clock as _, Disk as _, OpenHow, OsClock, OsDisk, Process, replace_file};
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
-use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 use super::cells::{Protocol, Setup};
 use super::keys::Keys;
 use crate::cluster::access::Access;
+use crate::commands::bench::load::Eyes;
 use crate::commands::bench::process::Watched;
 use crate::commands::up::args::UpArgs;
 use crate::commands::up::orphans::end_with_parent;
@@ -25,7 +24,7 @@ use crate::outcome::Failure;
 pub const KAFKA: &str = "4.4.0";
 
 /// How long a cluster may take to serve, or to stop.
-const LIMIT: Duration = Duration::from_secs(300);
+pub const LIMIT: Duration = Duration::from_secs(300);
 
 /// The id of a cluster that lives for a minute.
 const CLUSTER_ID: &str = "bWlsbHJhY2UtYmVuY2gtMQ";
@@ -83,14 +82,12 @@ pub struct Ground {
 pub struct Running {
     /// How its brokers are reached.
     pub access: Access,
-    /// Its brokers' processes.
-    pub brokers: Watched,
-    /// All its processes.
-    pub everything: Watched,
     /// From the start of the first process until every broker says that it serves, in seconds.
     pub start_seconds: f64,
+    system: System,
+    plan: Plan,
+    /// In the order of the plan's nodes.
     children: Vec<Child>,
-    dir: PathBuf,
 }
 
 impl Ground {
@@ -165,12 +162,7 @@ impl Ground {
     pub async fn start(&self, system: System, setup: Setup) -> Result<Running, Failure> {
         let args = self.up_args(system, setup.nodes);
         empty(&args.dir)?;
-        let began = timeout(LIMIT, async {
-            match (system, setup.protocol) {
-                (System::Millrace, Protocol::Plain) => start_millrace(&args).await,
-                _ => self.start_nodes(system, setup).await,
-            }
-        });
+        let began = timeout(LIMIT, self.start_nodes(system, setup));
         let late = |_| {
             Failure::Refused(format!(
                 "{} does not serve after {} s",
@@ -199,43 +191,44 @@ impl Ground {
         };
         let clock = OsClock::new();
         let began = clock.now();
-        let mut children = Vec::new();
-        for node in &plan.nodes {
-            let log = OsDisk.open(&node.log_path(), OpenHow::CreateOrWrite);
-            let log = log.and_then(|file| file.as_fd().map(|fd| fd.try_clone_to_owned()).transpose());
-            let log = log.ok().flatten().map_or_else(Stdio::null, Stdio::from);
-            let (mut process, out, err) = match system {
-                System::Kafka => (self.java(&JVM, "kafka.Kafka"), log, Stdio::null()),
-                System::Millrace => (program_of(node)?, Stdio::null(), log),
-            };
-            process
-                .arg(node.config_path())
-                .stdin(Stdio::null())
-                .stdout(out)
-                .stderr(err);
-            process.process_group(0).kill_on_drop(true);
-            let child = end_with_parent(&mut process).spawn();
-            children.push(child.map_err(|error| Failure::machine(&node.name(), &error))?);
-        }
+        let children = plan.nodes.iter().map(|node| self.spawn(system, node));
+        let children = children.collect::<Result<_, _>>()?;
         ready::all_serve(&plan, &access).await;
-        let start_seconds = clock.now().since(began).as_secs_f64();
-        let pids = |wanted: Option<Role>| {
-            let of = plan
-                .nodes
-                .iter()
-                .zip(&children)
-                .filter(move |(node, _)| wanted.is_none_or(|role| node.role == role));
-            of.filter_map(|(_, child)| Some(Process::of(child.id()?)))
-                .collect()
-        };
         Ok(Running {
             access,
-            brokers: Watched::Processes(pids(Some(Role::Broker))),
-            everything: Watched::Processes(pids(None)),
-            start_seconds,
+            start_seconds: clock.now().since(began).as_secs_f64(),
+            system,
+            plan,
             children,
-            dir: plan.dir,
         })
+    }
+
+    fn spawn(&self, system: System, node: &Node) -> Result<Child, Failure> {
+        let log = OsDisk.open(&node.log_path(), OpenHow::CreateOrWrite);
+        let log = log.and_then(|file| file.as_fd().map(|fd| fd.try_clone_to_owned()).transpose());
+        let log = log.ok().flatten().map_or_else(Stdio::null, Stdio::from);
+        let (mut process, out, err) = match system {
+            System::Kafka => (self.java(&JVM, "kafka.Kafka"), log, Stdio::null()),
+            System::Millrace => (program_of(node)?, Stdio::null(), log),
+        };
+        process
+            .arg(node.config_path())
+            .stdin(Stdio::null())
+            .stdout(out)
+            .stderr(err);
+        process.process_group(0).kill_on_drop(true);
+        let child = end_with_parent(&mut process).spawn();
+        child.map_err(|error| Failure::machine(&node.name(), &error))
+    }
+
+    /// Starts the last broker again, which has ended.
+    ///
+    /// # Errors
+    /// The machine's.
+    pub fn start_again(&self, running: &mut Running) -> Result<(), Failure> {
+        let node = running.plan.nodes.last().expect("a cluster has a broker");
+        running.children.push(self.spawn(running.system, node)?);
+        Ok(())
     }
 
     async fn format(&self, node: &Node) -> Result<(), Failure> {
@@ -271,93 +264,50 @@ impl Ground {
 
 /// The program of a node beside this one, up to where its configuration stands.
 fn program_of(node: &Node) -> Result<Command, Failure> {
-    let own = own_program()?;
+    let own =
+        std::env::current_exe().map_err(|error| Failure::machine("the path of this program", &error))?;
     let mut program = Command::new(own.with_file_name(node.role.program()));
     program.env("NO_COLOR", "1").arg("--config");
     Ok(program)
 }
 
-fn own_program() -> Result<PathBuf, Failure> {
-    std::env::current_exe().map_err(|error| Failure::machine("the path of this program", &error))
-}
-
-async fn start_millrace(args: &UpArgs) -> Result<Running, Failure> {
-    let own = own_program()?;
-    let (controllers, brokers) = (args.controllers.to_string(), args.brokers.to_string());
-    let mut up = Command::new(own);
-    up.args([
-        "up",
-        "--json",
-        "--controllers",
-        &controllers,
-        "--brokers",
-        &brokers,
-        "--port",
-    ]);
-    up.arg(args.port.to_string()).arg("--dir").arg(&args.dir);
-    up.stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .process_group(0)
-        .kill_on_drop(true);
-    let clock = OsClock::new();
-    let began = clock.now();
-    let mut child = end_with_parent(&mut up)
-        .spawn()
-        .map_err(|error| Failure::machine("millrace up", &error))?;
-    let out = child
-        .stdout
-        .take()
-        .ok_or_else(|| Failure::Refused("millrace up has no output".to_owned()))?;
-    let line = BufReader::new(out).lines().next_line().await;
-    let start_seconds = clock.now().since(began).as_secs_f64();
-    let line = line.ok().flatten().unwrap_or_default();
-    let told: Value = serde_json::from_str(&line)
-        .map_err(|_| Failure::Refused(format!("millrace up did not serve; see {}", args.dir.display())))?;
-    let bootstrap = told["bootstrap"].as_str().unwrap_or_default();
-    let bootstrap = bootstrap
-        .split(',')
-        .map(str::parse)
-        .collect::<Result<_, _>>()
-        .map_err(Failure::Refused)?;
-    let pids = |part: &str| {
-        let all = told["pids"].as_object().into_iter().flatten();
-        let wanted = all.filter(|(name, _)| name.starts_with(part));
-        wanted
-            .filter_map(|(_, pid)| Some(Process::of(u32::try_from(pid.as_u64()?).ok()?)))
-            .collect()
-    };
-    Ok(Running {
-        access: Access::plain(bootstrap),
-        brokers: Watched::Processes(pids("broker")),
-        everything: Watched::Processes(pids("")),
-        start_seconds,
-        children: vec![child],
-        dir: args.dir.clone(),
-    })
-}
-
 impl Running {
-    /// Stops it and removes what it kept.
+    /// What is looked at during a load.
+    pub fn eyes(&self) -> Eyes {
+        let nodes = || self.plan.nodes.iter().zip(&self.children);
+        let brokers = || nodes().filter(|(node, _)| node.role == Role::Broker);
+        let process = |(_, child): (&Node, &Child)| child.id().map(Process::of);
+        let pages = brokers().filter(|_| self.system == System::Millrace);
+        Eyes {
+            brokers: Watched::Processes(brokers().filter_map(process).collect()),
+            pages: pages.map(|(node, _)| node.metrics.clone()).collect(),
+            everything: nodes().filter_map(process).collect(),
+        }
+    }
+
+    /// Ends the last broker by this signal.
     ///
     /// # Errors
-    /// When it does not stop, or its files cannot be removed.
+    /// When it does not end.
+    pub async fn end_a_broker(&mut self, signal: Signal) -> Result<(), Failure> {
+        let mut child = self.children.pop().expect("a cluster has a broker");
+        let pid = child.id().and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
+        // One that has ended cannot be told any more.
+        let _ = pid.map(|pid| kill_process(pid, signal));
+        let late = |_| Failure::Refused(format!("a broker of {} does not end", self.system.name()));
+        timeout(LIMIT, child.wait()).await.map(drop).map_err(late)
+    }
+
+    /// Ends it and removes what it kept.
+    ///
+    /// # Errors
+    /// When its files cannot be removed.
     pub async fn stop(mut self) -> Result<(), Failure> {
-        for child in self.children.iter().rev() {
-            let pid = child
-                .id()
-                .and_then(|pid| i32::try_from(pid).ok())
-                .and_then(Pid::from_raw);
-            // One that has ended cannot be told any more.
-            let _ = pid.map(|pid| kill_process(pid, Signal::TERM));
+        for child in &mut self.children {
+            // Nothing of it is needed any more, and it may have ended.
+            let _ = child.kill().await;
         }
-        for child in self.children.iter_mut().rev() {
-            if timeout(Duration::from_secs(20), child.wait()).await.is_err() {
-                // Its files go anyway.
-                let _ = child.kill().await;
-            }
-        }
-        empty(&self.dir)
+        empty(&self.plan.dir)
     }
 }
 

@@ -1,0 +1,164 @@
+//! The program of the floor: takes requests from a socket, writes their bytes to files, and sends a short answer.
+//!
+//! A thread for each connection, with one read, one write for each batch and one send. Must not: parse or check anything but the
+//! length of a frame, or allocate for a request.
+
+use std::io::{self, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+use std::thread;
+
+use host::{Disk as _, File, OpenHow, OsDisk};
+use wire::messages::ProduceResponse;
+use wire::{ApiKey, ApiVersion, CorrelationId, Part, frame};
+
+use crate::commands::bench::args::SinkArgs;
+use crate::outcome::Failure;
+use crate::terminal::{self, say, tell};
+
+/// The version in which it answers.
+pub const PRODUCE: ApiVersion = ApiVersion(13);
+/// Twice the largest request of a load.
+const BUFFER_BYTES: usize = 2 << 20;
+
+/// Says where it listens, and serves until it is killed.
+///
+/// # Errors
+/// When it cannot listen.
+pub fn run(args: &SinkArgs) -> Result<(), Failure> {
+    let of_socket = |error| Failure::machine("a port on loopback", &error);
+    let listener = TcpListener::bind("127.0.0.1:0").map_err(of_socket)?;
+    say(&listener.local_addr().map_err(of_socket)?.to_string());
+    terminal::delivered()?;
+    thread::scope(|scope| {
+        for (number, stream) in listener.incoming().enumerate() {
+            let stream = stream.map_err(of_socket)?;
+            scope.spawn(move || {
+                if let Err(error) = Files::create(args, number).and_then(|files| serve(stream, files)) {
+                    tell(&format!("the floor, in {}: {error}", args.dir.display()));
+                }
+            });
+        }
+        Ok(())
+    })
+}
+
+/// The partitions of one connection, each with its copies and their length.
+struct Files {
+    partitions: Vec<(Vec<Arc<dyn File>>, u64)>,
+    next: usize,
+    batch_bytes: usize,
+}
+
+impl Files {
+    fn create(args: &SinkArgs, connection: usize) -> io::Result<Files> {
+        let partition = |partition| {
+            let name = |copy| args.dir.join(format!("{connection}-{partition}-{copy}"));
+            let copies = (0..args.copies).map(|copy| OsDisk.open(&name(copy), OpenHow::CreateNew));
+            Ok((copies.collect::<io::Result<_>>()?, 0))
+        };
+        Ok(Files {
+            partitions: (0..args.partitions.max(1))
+                .map(partition)
+                .collect::<io::Result<_>>()?,
+            next: 0,
+            batch_bytes: args.batch_bytes.max(1),
+        })
+    }
+
+    /// The size of a request tells how many batches it has; each is for the next partition.
+    fn write(&mut self, request: &[u8]) -> io::Result<()> {
+        let batches = (request.len() + self.batch_bytes / 2) / self.batch_bytes;
+        for batch in request.chunks(request.len().div_ceil(batches.max(1)).max(1)) {
+            self.next = (self.next + 1) % self.partitions.len();
+            let (copies, length) = &mut self.partitions[self.next];
+            copies.iter().try_for_each(|file| file.write_at(batch, *length))?;
+            *length += batch.len() as u64;
+        }
+        Ok(())
+    }
+}
+
+fn serve(mut stream: TcpStream, mut files: Files) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    let answer = answer()?;
+    let (mut buffer, mut held, mut answers) = (vec![0; BUFFER_BYTES], 0, Vec::new());
+    // Of large requests one is read at a time, so that it is still in the processor's cache when it is written.
+    let mut wanted = 4096;
+    loop {
+        match stream.read(&mut buffer[held..wanted])? {
+            0 => return Ok(()),
+            came => held += came,
+        }
+        let mut rest = &buffer[..held];
+        while let Some(whole) = whole_size(rest).filter(|whole| *whole <= rest.len()) {
+            files.write(&rest[..whole])?;
+            answers.extend_from_slice(&answer);
+            rest = &rest[whole..];
+        }
+        stream.write_all(&answers)?;
+        answers.clear();
+        wanted = whole_size(rest).unwrap_or(0).clamp(4096, BUFFER_BYTES);
+        let taken = held - rest.len();
+        buffer.copy_within(taken..held, 0);
+        held -= taken;
+    }
+}
+
+fn whole_size(bytes: &[u8]) -> Option<usize> {
+    Some(frame::PREFIX + u32::from_be_bytes(*bytes.first_chunk()?) as usize)
+}
+
+/// One that names no partition; the load counts by itself what it has sent.
+fn answer() -> io::Result<Vec<u8>> {
+    let empty = frame::response(
+        ApiKey::Produce,
+        PRODUCE,
+        CorrelationId(0),
+        &ProduceResponse::default(),
+    );
+    let parts = empty.map_err(io::Error::other)?.into_parts();
+    let bytes = parts.into_iter().filter_map(|part| match part {
+        Part::Bytes(bytes) => Some(bytes),
+        Part::Slot { .. } => None,
+    });
+    Ok(bytes.flatten().collect())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
+    use super::*;
+
+    #[test]
+    fn every_byte_of_every_request_is_written_to_each_copy_and_each_request_is_answered() {
+        let dir = tempfile::tempdir().unwrap();
+        let args = SinkArgs {
+            dir: dir.path().to_owned(),
+            partitions: 4,
+            copies: 3,
+            batch_bytes: 10_000,
+        };
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let (stream, files) = (listener.accept().unwrap().0, Files::create(&args, 0).unwrap());
+        let served = thread::spawn(move || serve(stream, files).unwrap());
+        for size in [40_100_u32, 100, 100, 100, 100] {
+            let mut request = (size - 4).to_be_bytes().to_vec();
+            request.resize(size as usize, 7);
+            client.write_all(&request).unwrap();
+        }
+        client.shutdown(std::net::Shutdown::Write).unwrap();
+        let mut answers = Vec::new();
+        client.read_to_end(&mut answers).unwrap();
+        served.join().unwrap();
+
+        assert_eq!(answers, answer().unwrap().repeat(5));
+        let sizes = OsDisk
+            .list(dir.path())
+            .unwrap()
+            .into_iter()
+            .map(|file| file.size_bytes);
+        assert_eq!(sizes.collect::<Vec<_>>(), [10_125; 12]);
+    }
+}
