@@ -5,45 +5,8 @@
 mod support;
 
 use host::Disk;
-use partition_log::{AbortedTransaction, LeaderAppend, Log, LogConfig, Offset, Origin, ProducerId};
+use partition_log::{AbortedTransaction, Log, LogConfig, Offset, ProducerId};
 use support::*;
-use wire::batch::{Batch, BatchBuilder, ProducerState};
-use wire::codec::Codec;
-
-fn data(id: i64, base_sequence: i32) -> Batch {
-    let producer = ProducerState {
-        id,
-        epoch: 0,
-        base_sequence,
-    };
-    let mut builder = BatchBuilder::new(Codec::None).producer(producer).transactional();
-    builder.append(NOW.0, None, Some(b"v"), &[]);
-    parsed(builder)
-}
-
-/// 0 aborts, 1 commits.
-fn marker(id: i64, kind: u8) -> Batch {
-    let producer = ProducerState {
-        id,
-        epoch: 0,
-        base_sequence: -1,
-    };
-    let mut builder = BatchBuilder::new(Codec::None)
-        .producer(producer)
-        .transactional()
-        .control();
-    builder.append(NOW.0, Some(&[0, 0, 0, kind]), Some(&[0, 0, 0, 0, 0, 5]), &[]);
-    parsed(builder)
-}
-
-fn append_marker(log: &mut Log, marker: &Batch) {
-    let append = LeaderAppend {
-        origin: Origin::Coordinator,
-        ..by_leader(0)
-    };
-    log.append_as_leader(marker, append).unwrap();
-    publish_all(log);
-}
 
 fn aborted(log: &Log, from: i64, upto: i64) -> Vec<(i64, i64)> {
     let found = log

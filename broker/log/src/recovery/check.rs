@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use wire::batch::Batch;
+use wire::batch::{Batch, Marker};
 
 use super::segments::Recovery;
 use crate::errors::LogFault;
@@ -17,6 +17,24 @@ struct ScanStart {
     expected: Offset,
 }
 
+/// The result of a scan.
+struct Scanned {
+    /// The position of the first bad batch, and what is wrong with it.
+    bad: Option<(u64, String)>,
+    has_aborts: bool,
+}
+
+/// Where a segment is in its log, which decides what later starts do with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SegmentRole {
+    /// Below the recovery point. Later starts trust its indexes, so a rebuild must never leave them incomplete.
+    Durable,
+    /// It contains the recovery point or follows it. Every start checks it until the log is synced.
+    Unsynced,
+    /// The last segment. Every start after an unclean shutdown checks it.
+    Active,
+}
+
 impl Recovery<'_> {
     /// Checks a segment from its start, or from the recovery point if the index leads there. Cuts its file at the first
     /// bad batch, and then returns the bytes cut off and why.
@@ -25,7 +43,7 @@ impl Recovery<'_> {
         base: Offset,
         sizes: FileSizes,
         trusted: Option<Offset>,
-        last: bool,
+        role: SegmentRole,
     ) -> Result<Option<(u64, String)>, LogFault> {
         let indexed = match trusted {
             Some(point) if !self.rebuild_epochs => self.start_at(base, sizes, point)?,
@@ -33,29 +51,29 @@ impl Recovery<'_> {
         };
         let start = match indexed {
             Some(start) => start,
-            None => self.start_anew(base, sizes, last && trusted.is_some())?,
+            None => self.start_anew(base, sizes, trusted, role)?,
         };
         self.report.rebuilt_segments += 1;
         let segment = start.segment.clone();
-        let bad = self.scan(start, sizes.log)?;
+        let Scanned { bad, has_aborts } = self.scan(start, sizes.log)?;
         if let Some((at, _)) = &bad {
             let file = segment.log.get()?;
             file.set_len(*at)
                 .map_err(LogFault::io("truncate", segment.log.path()))?;
         }
-        if !last {
-            match segment.unload() {
-                // They stay in memory, and the log can be read.
-                Err(fault) if fault.passes() => {}
-                unloaded => unloaded?,
-            }
+        match role {
+            SegmentRole::Active => {}
+            SegmentRole::Unsynced => keep_in_memory_if_full(segment.unload())?,
+            // The offset index waits until the transaction index is durable: while it is missing, a start repeats the rebuild.
+            SegmentRole::Durable if has_aborts => self.unsealed.push(Arc::clone(&segment)),
+            SegmentRole::Durable => save_and_unload(&segment)?,
         }
         self.segments.push(segment);
         Ok(bad.map(|(at, what)| (u64::from(sizes.log) - at, what)))
     }
 
-    /// Takes note of all batches up to the end, or up to the first bad one; where that is, and what is wrong with it.
-    fn scan(&mut self, start: ScanStart, end: u32) -> Result<Option<(u64, String)>, LogFault> {
+    /// Indexes all batches up to the end, or up to the first bad one.
+    fn scan(&mut self, start: ScanStart, end: u32) -> Result<Scanned, LogFault> {
         let ScanStart {
             segment,
             position,
@@ -63,7 +81,7 @@ impl Recovery<'_> {
         } = start;
         let mut scanner = segment.scan(position, end, ReadAhead::Much)?;
         segment.set_size(position);
-        let (mut since_index, mut newest_epoch) = (0, -1);
+        let (mut since_index, mut newest_epoch, mut has_aborts) = (0, -1, false);
         let bad = loop {
             let (at, batch) = match scanner.next_batch() {
                 Ok(Some(found)) => found,
@@ -91,18 +109,26 @@ impl Recovery<'_> {
                 &mut since_index,
                 self.config.index_interval_bytes,
             )?;
+            has_aborts |= Marker::of(&batch).is_some_and(|marker| !marker.commits);
             self.report.scanned_bytes += header.size() as u64;
             expected = Offset(header.last_offset()).next();
         };
         self.log_end = expected;
-        Ok(bad)
+        Ok(Scanned { bad, has_aborts })
     }
 
     /// The beginning of a segment, whose indexes are forgotten.
     ///
     /// Those of the last segment after a crash stay if they lead nowhere: the next start would begin here again, and to remove and
     /// make two files for each of thousands of short logs would be most of this one.
-    fn start_anew(&self, base: Offset, sizes: FileSizes, is_active: bool) -> Result<ScanStart, LogFault> {
+    fn start_anew(
+        &self,
+        base: Offset,
+        sizes: FileSizes,
+        trusted: Option<Offset>,
+        role: SegmentRole,
+    ) -> Result<ScanStart, LogFault> {
+        let is_active = role == SegmentRole::Active && trusted.is_some();
         let [_, offsets, times, aborted] = Segment::paths(self.dir, base);
         let indexes = [offsets, times]
             .into_iter()
@@ -164,6 +190,19 @@ impl Recovery<'_> {
             position: entry.position,
             expected,
         }))
+    }
+}
+
+/// Writes the rebuilt offset and time indexes of a durable segment, and frees their memory.
+pub(super) fn save_and_unload(segment: &Segment) -> Result<(), LogFault> {
+    keep_in_memory_if_full(segment.save_rebuilt_indexes().and_then(|()| segment.unload()))
+}
+
+/// The log can be read while indexes are only in memory.
+fn keep_in_memory_if_full(written: Result<(), LogFault>) -> Result<(), LogFault> {
+    match written {
+        Err(fault) if fault.passes() => Ok(()),
+        written => written,
     }
 }
 

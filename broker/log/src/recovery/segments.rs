@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use super::check::SegmentRole;
 use super::listing::{Indexes, Listing};
 use super::report::{OpenReport, Opening, TailCut};
 use crate::config::LogConfig;
@@ -22,7 +23,7 @@ pub(super) struct Recovery<'a> {
     pub rebuild_epochs: bool,
     pub epochs: EpochHistory,
     pub seals: &'a Seals,
-    /// Trusted segments whose index of aborted transactions is made anew.
+    /// Segments below the recovery point whose transaction index is rebuilt by the replay of producers.
     pub unsealed: Vec<Arc<Segment>>,
     pub segments: Vec<Arc<Segment>>,
     pub log_end: Offset,
@@ -69,7 +70,12 @@ impl Recovery<'_> {
             }
             checked_from = checked_from.or(Some(*base));
             let trusted = opening.recover_from.filter(|_| *indexes == Indexes::Present);
-            if let Some((removed, why)) = self.check(*base, *sizes, trusted, last)? {
+            let role = match (last, behind_point) {
+                (true, _) => SegmentRole::Active,
+                (false, true) => SegmentRole::Unsynced,
+                (false, false) => SegmentRole::Durable,
+            };
+            if let Some((removed, why)) = self.check(*base, *sizes, trusted, role)? {
                 self.cut_after(&bases[place + 1..], listing, removed, why)?;
                 break;
             }

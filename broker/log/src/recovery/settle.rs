@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use host::WallMs;
 
+use super::check::save_and_unload;
 use super::report::Opening;
 use super::segments::Recovery;
 use crate::epochs::EpochChange;
@@ -28,6 +29,7 @@ impl Recovery<'_> {
             self.segments.push(Arc::new(first));
             self.log_end = opening.log_start;
             self.epochs.clear();
+            self.unsealed.clear();
         }
         Ok(opening.log_start.max(self.segments[0].base))
     }
@@ -88,6 +90,7 @@ impl Recovery<'_> {
         replay_from(&self.segments, &mut producers, from, checked_from)?;
         for segment in &self.unsealed {
             segment.aborted.save()?;
+            save_and_unload(segment)?;
         }
         Ok((producers, snapshot_at))
     }

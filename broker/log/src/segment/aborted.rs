@@ -82,12 +82,10 @@ impl AbortedIndex {
             return Ok(());
         }
         let file = self.file.get_or_create()?;
-        let fault = |e| LogFault::io("write to", self.file.path())(e);
-        if held.written_bytes == 0 {
-            file.set_len(0).map_err(fault)?;
-        }
+        // The file is not truncated first. Recovery rebuilds an index over the old file, and the next start would take an
+        // emptied file for a segment without aborted transactions.
         file.write_at(&held.unwritten, held.written_bytes)
-            .map_err(fault)?;
+            .map_err(LogFault::io("write to", self.file.path()))?;
         held.written_bytes += std::mem::take(&mut held.unwritten).len() as u64;
         Ok(())
     }
@@ -229,6 +227,7 @@ impl AbortedIndex {
         let mut held = self.held();
         (held.written_bytes, held.unwritten) = (0, bytes);
         drop(held);
+        self.cut_file()?;
         self.write_out()
     }
 

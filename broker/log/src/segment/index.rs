@@ -338,6 +338,16 @@ impl<E: Entry> Index<E> {
         self.file.release();
     }
 
+    /// Writes the entries to the file and syncs it.
+    pub(super) fn save(&mut self) -> Result<(), LogFault> {
+        self.write_out()?;
+        if let Some(file) = self.unsynced()? {
+            file.sync_data().map_err(self.fault("sync"))?;
+        }
+        self.handed_over();
+        Ok(())
+    }
+
     /// Writes the entries out and forgets them.
     pub(crate) fn unload(&mut self) -> Result<(), LogFault> {
         self.write_out()?;

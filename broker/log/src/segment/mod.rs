@@ -364,6 +364,16 @@ impl Segment {
         Ok(())
     }
 
+    /// Makes indexes durable that recovery has rebuilt below the recovery point, where the log never syncs again. A start
+    /// trusts them once the offset index exists, so that file is written last.
+    pub(crate) fn save_rebuilt_indexes(&self) -> Result<(), LogFault> {
+        let peak = self.peak()?;
+        let mut lookups = self.lookups_mut();
+        self.push_time(&mut lookups, peak)?;
+        lookups.times.save()?;
+        lookups.offsets.save()
+    }
+
     /// Whether its indexes take no memory worth speaking of.
     pub(crate) fn is_short(&self) -> bool {
         self.lookups().offsets.count() == 0

@@ -101,6 +101,42 @@ pub fn sequenced(id: i64, epoch: i16, base_sequence: i32, count: usize) -> Batch
     parsed(builder)
 }
 
+/// One record of a transaction.
+pub fn data(id: i64, base_sequence: i32) -> Batch {
+    let producer = ProducerState {
+        id,
+        epoch: 0,
+        base_sequence,
+    };
+    let mut builder = BatchBuilder::new(Codec::None).producer(producer).transactional();
+    builder.append(NOW.0, None, Some(b"v"), &[]);
+    parsed(builder)
+}
+
+/// 0 aborts, 1 commits.
+pub fn marker(id: i64, kind: u8) -> Batch {
+    let producer = ProducerState {
+        id,
+        epoch: 0,
+        base_sequence: -1,
+    };
+    let mut builder = BatchBuilder::new(Codec::None)
+        .producer(producer)
+        .transactional()
+        .control();
+    builder.append(NOW.0, Some(&[0, 0, 0, kind]), Some(&[0, 0, 0, 0, 0, 5]), &[]);
+    parsed(builder)
+}
+
+pub fn append_marker(log: &mut Log, marker: &Batch) {
+    let append = LeaderAppend {
+        origin: Origin::Coordinator,
+        ..by_leader(0)
+    };
+    log.append_as_leader(marker, append).unwrap();
+    publish_all(log);
+}
+
 pub fn parsed(builder: BatchBuilder) -> Batch {
     Batch::parse(&builder.build()).unwrap()
 }
