@@ -114,7 +114,6 @@ fn make_durable(log: &mut Log) -> Result<(), partition_log::LogFault> {
         Ok(synced) => log.synced(synced),
         Err(fault) => {
             assert!(fault.passes(), "{fault}");
-            log.not_synced(job);
             return Err(fault);
         }
     }

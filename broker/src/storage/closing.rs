@@ -39,10 +39,7 @@ fn close(mut owned: Vec<Owned>, shared: &Shared) -> Vec<Marks> {
             None
         }));
     }
-    for (at, job, synced) in sync(jobs) {
-        if synced.is_err() {
-            owned[at].not_closed(job);
-        }
+    for (at, synced) in sync(jobs) {
         results[at] = synced.map(Some);
     }
     for (owned, result) in owned.iter_mut().zip(&mut results) {
@@ -56,7 +53,7 @@ fn close(mut owned: Vec<Owned>, shared: &Shared) -> Vec<Marks> {
         .collect()
 }
 
-type Done = Vec<(usize, SyncJob, Result<Synced, LogFault>)>;
+type Done = Vec<(usize, Result<Synced, LogFault>)>;
 
 fn sync(jobs: Vec<(usize, SyncJob)>) -> Done {
     let (threads, done) = (SYNCS_AT_A_TIME.min(jobs.len()), Mutex::new(Done::new()));
@@ -69,7 +66,7 @@ fn sync(jobs: Vec<(usize, SyncJob)>) -> Done {
                     let next = jobs.lock().next();
                     let Some((at, job)) = next else { return };
                     let synced = job.run();
-                    done.lock().push((at, job, synced));
+                    done.lock().push((at, synced));
                 }
             });
         }

@@ -13,7 +13,7 @@ use broker_core::replica::{DeletionRefusal, FollowerFetch, IsrAnswer};
 use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use parking_lot::Mutex;
-use partition_log::{ActiveProducer, Entrant, Guarded, InTransaction, LogFault, Origin, SyncJob, Synced};
+use partition_log::{ActiveProducer, Entrant, Guarded, InTransaction, LogFault, Origin, Synced};
 use tokio::sync::oneshot;
 use wire::batch::Batch;
 
@@ -77,7 +77,7 @@ pub enum Event {
     /// partition here.
     LowWatermark(PartitionId, oneshot::Sender<Option<LogStart>>),
     /// A log was synced, or was not.
-    Synced(PartitionId, Result<Synced, NotSynced>),
+    Synced(PartitionId, Result<Synced, LogFault>),
     /// What is to be written into the checkpoints?
     Marks(oneshot::Sender<Vec<Marks>>),
     /// A log directory failed.
@@ -105,14 +105,6 @@ pub struct Wish {
     pub under: Option<LeaderEpoch>,
     /// What it is to a transaction.
     pub transaction: Option<InTransaction>,
-}
-
-/// A sync that failed.
-pub struct NotSynced {
-    /// What was to be made durable.
-    pub job: SyncJob,
-    /// Why it is not.
-    pub fault: LogFault,
 }
 
 /// A deletion of records that has begun: the log start is where it must be here, and maybe not yet elsewhere.

@@ -10,7 +10,7 @@ use metadata::ids::PartitionId;
 use partition_log::{LogFault, SyncJob, Synced, Writeback};
 
 use super::dirs::DirIndex;
-use super::event::{Event, LaneHandle, NotSynced};
+use super::event::{Event, LaneHandle};
 use crate::essential;
 use crate::metrics::BrokerMetrics;
 
@@ -99,7 +99,7 @@ fn run(jobs: &Receiver<Job>, metrics: &BrokerMetrics, waiting: &AtomicUsize) {
                 continue;
             }
         };
-        let done = carry_out(&job, metrics).map_err(|fault| NotSynced { job, fault });
+        let done = carry_out(&job, metrics);
         waiting.fetch_sub(1, Ordering::Relaxed);
         lane.send(Event::Synced(partition, done));
     }

@@ -289,3 +289,42 @@ fn a_batch_that_was_cleaned_away_is_known_again_at_a_new_replica() {
     };
     must_hold(7_000_350, &limits);
 }
+
+/// A power loss emptied `txnindex-checkpoint`, so the next start rebuilt a transaction index. It truncated the file, and the full
+/// disk rejected the new entries. The retry took the empty file for a segment without aborted transactions.
+#[test]
+fn a_transaction_index_rebuild_on_a_full_disk_exposes_no_aborted_record() {
+    let limits = Limits {
+        faults: Some(vec![1, 5, 7, 8, 13]),
+        safety_max: Some(Duration::from_millis(17_216)),
+        without: vec![
+            Extra::CrampedDisks,
+            Extra::StopAll,
+            Extra::Reassign,
+            Extra::Upgrades,
+            Extra::Unclean,
+        ],
+        ..Limits::default()
+    };
+    must_hold(2_581_302_157, &limits);
+}
+
+/// A broker shut down cleanly while a sync job was still queued. That job held the rewritten `partition.metadata`, so a power
+/// loss emptied the file, and the next start treated the log as a stray.
+#[test]
+fn a_clean_shutdown_with_a_queued_sync_job_survives_a_power_loss() {
+    let limits = Limits {
+        faults: Some(vec![0, 1, 2, 5, 14, 15, 17]),
+        safety_max: Some(Duration::from_millis(6_961)),
+        without: vec![
+            Extra::Groups,
+            Extra::BitRot,
+            Extra::Reassign,
+            Extra::Transactions,
+            Extra::Upgrades,
+            Extra::Unclean,
+        ],
+        ..Limits::default()
+    };
+    must_hold(910_001_144, &limits);
+}

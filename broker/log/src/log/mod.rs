@@ -28,10 +28,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
-use host::{File, OpenHow, WallMs};
+use host::{OpenHow, WallMs};
 
 use self::cleanliness::Cleanliness;
-use self::syncs::Syncs;
+use self::syncs::{Syncs, Unsynced};
 use self::view::Snapshot;
 use crate::checkpoint;
 use crate::config::LogConfig;
@@ -53,6 +53,7 @@ pub use self::replace::Replaced;
 pub use self::retention::DeletedSegment;
 pub(crate) use self::small_files::read_snapshot;
 pub use self::sync::{SyncJob, Synced};
+pub(crate) use self::syncs::Names;
 pub use self::transactions::ActiveProducer;
 pub(crate) use self::validate::time_of;
 pub use self::validate::{Origin, ProduceVersionLimits, check_payload};
@@ -185,7 +186,7 @@ impl Log {
         let path = self.dir.join(PARTITION_METADATA);
         // An earlier process may have had a failed sync, and what is read may never have been on the disk.
         if self.small_files == SmallFiles::InDoubt {
-            self.write_identity()?;
+            self.rewrite_small_file(path.clone())?;
         }
         let disk = &*self.host.disk;
         match disk.open(&path, OpenHow::Write) {
@@ -193,6 +194,7 @@ impl Log {
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
             opened => opened
                 .and_then(|file| file.sync_data())
+                .inspect_err(|_| self.small_files = SmallFiles::InDoubt)
                 .map_err(LogFault::io("sync", &path))?,
         }
         disk.sync_dir(&self.dir)
@@ -411,32 +413,6 @@ impl Log {
             released = released.and(unloaded);
         }
         released
-    }
-}
-
-/// Whether names in the directory changed since the last sync began.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Names {
-    /// They are as they were.
-    #[default]
-    AsBefore,
-    /// Files were created, renamed or removed.
-    Changed,
-}
-
-/// What of a log is not durable, beside the records behind its recovery point.
-#[derive(Debug, Default)]
-struct Unsynced {
-    names: Names,
-    /// Small files that were written.
-    paths: Vec<PathBuf>,
-    /// Files of segments that a sync was to save and did not.
-    handles: Vec<Arc<dyn File>>,
-}
-
-impl Unsynced {
-    fn is_nothing(&self) -> bool {
-        self.names == Names::AsBefore && self.paths.is_empty() && self.handles.is_empty()
     }
 }
 

@@ -37,7 +37,7 @@ impl Log {
             segment.write_indexes_again()?;
         }
         self.save_records()?;
-        self.syncs = Arc::default();
+        self.syncs = Arc::new(self.syncs.after_rewrite());
         let saved = self.sync_job().and_then(|job| match job {
             Some(job) => job.run().map(|synced| self.synced(synced)),
             None => Ok(()),

@@ -4,13 +4,12 @@
 //! Must not: sync. What is written here is noted, and the next sync job has it.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use host::Disk;
+use host::{Disk, OpenHow};
 
 use super::epochs_file::write_epochs;
 use super::{Identity, Log, SmallFiles};
-use crate::checkpoint;
 use crate::errors::LogFault;
 use crate::files::{PARTITION_METADATA, file_name, write_whole};
 use crate::producers::{Producers, snapshot};
@@ -66,32 +65,35 @@ impl Log {
         if self.small_files == SmallFiles::AsWritten || self.identity == Identity::Written {
             return Ok(());
         }
-        self.write_identity()?;
+        self.rewrite_small_file(self.dir.join(PARTITION_METADATA))?;
         let epochs = write_epochs(&*self.host.disk, &self.dir, &self.epochs)?;
         self.note_unsynced(epochs);
         for at in self.snapshots()? {
             // Older ones were synced before the recovery point passed them.
             if self.recovery_point <= at {
-                let path = self.dir.join(file_name(at, ".snapshot"));
-                let bytes = self.host.disk.read_file(&path, snapshot::SNAPSHOT_BYTES_MAX);
-                write_whole(
-                    &*self.host.disk,
-                    &path,
-                    &bytes.map_err(LogFault::io("read", &path))?,
-                )?;
-                self.note_unsynced(path);
+                self.rewrite_small_file(self.dir.join(file_name(at, ".snapshot")))?;
             }
         }
         self.small_files = SmallFiles::AsWritten;
         Ok(())
     }
 
-    pub(super) fn write_identity(&mut self) -> Result<(), LogFault> {
-        if let Some(topic) = self.topic {
-            let path = self.dir.join(PARTITION_METADATA);
-            write_whole(&*self.host.disk, &path, checkpoint::write_topic(topic).as_bytes())?;
-            self.note_unsynced(path);
-        }
+    /// Writes a file again with its own contents, so that the next sync cannot skip it. The write is in place: a renamed
+    /// copy is empty after a power loss, and a log without its topic ID is treated as a stray.
+    pub(super) fn rewrite_small_file(&mut self, path: PathBuf) -> Result<(), LogFault> {
+        let disk = &*self.host.disk;
+        let bytes = match disk.read_file(&path, snapshot::SNAPSHOT_BYTES_MAX) {
+            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
+            read => read.map_err(LogFault::io("read", &path))?,
+        };
+        let file = disk
+            .open(&path, OpenHow::Write)
+            .map_err(LogFault::io("open", &path))?;
+        // A length of zero means the whole file.
+        file.forget_cached(0, 0)
+            .and_then(|()| file.write_at(&bytes, 0))
+            .map_err(LogFault::io("write again", &path))?;
+        self.note_unsynced(path);
         Ok(())
     }
 }

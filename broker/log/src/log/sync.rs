@@ -6,15 +6,13 @@
 //! touch a log's state.
 
 use std::fmt;
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
-use host::{Disk, File, OpenHow};
+use host::Disk;
 
+use super::Log;
 use super::syncs::Syncs;
-use super::{Log, Names, Unsynced};
 use crate::errors::LogFault;
 use crate::joints;
 use crate::types::Offset;
@@ -24,15 +22,9 @@ use crate::types::Offset;
 pub struct SyncJob {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
-    handles: Vec<Arc<dyn File>>,
-    /// Small files, opened by the job.
-    paths: Vec<PathBuf>,
-    names: Names,
     upto: Offset,
     timeline: u64,
     syncs: Arc<Syncs>,
-    /// The handles are synced: a job that fails later need not hold on to them.
-    is_past_handles: AtomicBool,
 }
 
 /// Proof that everything before an offset is durable. Give it to [`crate::Log::synced`].
@@ -63,52 +55,15 @@ impl SyncJob {
     /// Syncs. Blocks as long as the disk takes; may run on any thread.
     ///
     /// # Errors
-    /// The disk's. The log is in doubt then ([`Log::is_in_doubt`]), unless a file could not even be opened: such a job goes
-    /// back to its log with [`Log::not_synced`].
+    /// An I/O error. The log then needs a rewrite ([`Log::is_in_doubt`]), unless a file could not be opened: in that case the
+    /// next job syncs it.
     pub fn run(&self) -> Result<Synced, LogFault> {
-        let syncs = &self.syncs;
-        let _turn = syncs.turn();
-        if syncs.has_failed() {
-            return Err(LogFault::in_doubt(&self.dir));
-        }
-        for handle in &self.handles {
-            syncs
-                .sync(&**handle)
-                .map_err(LogFault::io("sync a file of", &self.dir))?;
-        }
-        self.is_past_handles.store(true, Ordering::Relaxed);
-        for path in &self.paths {
-            match self.disk.open(path, OpenHow::Write) {
-                // Retention or a newer epoch may have removed it meanwhile; then there is nothing to save.
-                Err(e) if e.kind() == io::ErrorKind::NotFound => {}
-                opened => {
-                    let file = opened.map_err(LogFault::io("open", path))?;
-                    syncs.sync(&*file).map_err(LogFault::io("sync", path))?;
-                }
-            }
-        }
-        if self.names == Names::Changed
-            && let Err(fault) = self.sync_names()
-        {
-            // Without a descriptor the directory was not even asked.
-            if !matches!(fault, LogFault::Shortage { .. }) {
-                syncs.fail();
-            }
-            return Err(fault);
-        }
+        self.syncs.run(&*self.disk, &self.dir)?;
         Ok(Synced {
             upto: self.upto,
             timeline: self.timeline,
-            syncs: syncs.clone(),
+            syncs: self.syncs.clone(),
         })
-    }
-
-    fn sync_names(&self) -> Result<(), LogFault> {
-        match self.disk.sync_dir(&self.dir) {
-            // The partition was deleted while the job waited.
-            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
-            done => done.map_err(LogFault::io("sync", &self.dir)),
-        }
     }
 }
 
@@ -129,7 +84,7 @@ impl Log {
     /// Other faults of the disk; also when the log is in doubt.
     pub fn sync_job(&mut self) -> Result<Option<SyncJob>, LogFault> {
         let upto = self.bounds.log_end;
-        if self.recovery_point == upto && self.unsynced.is_nothing() {
+        if self.recovery_point == upto && self.unsynced.is_empty() && self.syncs.is_idle() {
             return Ok(None);
         }
         if self.is_in_doubt() {
@@ -148,41 +103,25 @@ impl Log {
             // They stay there if one cannot be opened.
             match segment.unsynced() {
                 // What is open is synced first, and gives its descriptors back: else every log waits for those of the others.
-                Err(fault) if fault.passes() && !self.unsynced.handles.is_empty() => {
+                Err(fault) if fault.passes() && self.has_open_unsynced_files() => {
                     durable_upto = durable_upto.min(segment.base.max(self.recovery_point));
                     break;
                 }
                 handles => self.unsynced.handles.extend(handles?),
             }
         }
-        let unsynced = std::mem::take(&mut self.unsynced);
+        self.syncs.submit(std::mem::take(&mut self.unsynced));
         Ok(Some(SyncJob {
             disk: self.host.disk.clone(),
             dir: self.dir.clone(),
-            handles: unsynced.handles,
-            paths: unsynced.paths,
-            names: unsynced.names,
             upto: durable_upto,
             timeline: self.timeline,
             syncs: self.syncs.clone(),
-            is_past_handles: AtomicBool::new(false),
         }))
     }
 
-    /// A job could not do its work: the next one has it, too.
-    pub fn not_synced(&mut self, job: SyncJob) {
-        let Unsynced {
-            names,
-            paths,
-            handles,
-        } = &mut self.unsynced;
-        if !job.is_past_handles.load(Ordering::Relaxed) {
-            handles.extend(job.handles);
-        }
-        paths.extend(job.paths);
-        if job.names == Names::Changed {
-            *names = Names::Changed;
-        }
+    fn has_open_unsynced_files(&self) -> bool {
+        !self.unsynced.handles.is_empty() || self.syncs.holds_descriptors()
     }
 
     /// Takes note of a finished sync: the recovery point moves.

@@ -1,36 +1,173 @@
-//! What the sync jobs of one log know of each other.
+//! The state that the sync jobs of one log share: the files that still need a sync, and whether a sync has failed.
 //!
-//! Must not: know what is synced.
+//! Jobs run in any order, and a queued job may never run. So the files belong to the log and not to a job: each job syncs
+//! everything that was submitted before it runs. Must not: know offsets.
 
+use std::collections::BTreeSet;
 use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 
-use host::File;
+use host::{Disk, File, OpenHow};
 
-/// How the syncs of one log went. One runs at a time: a failure is told to one of two that run together, and the other would
-/// vouch for what is lost.
+use crate::errors::LogFault;
+
+/// Whether files in the log's directory were created, renamed or removed since the last sync.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Names {
+    #[default]
+    AsBefore,
+    Changed,
+}
+
+/// Files of a log that are written but not durable.
+#[derive(Debug, Default)]
+pub(super) struct Unsynced {
+    pub names: Names,
+    /// Small files. The job opens them.
+    pub paths: Vec<PathBuf>,
+    /// Open files of segments.
+    pub handles: Vec<Arc<dyn File>>,
+}
+
+impl Unsynced {
+    pub fn is_empty(&self) -> bool {
+        self.names == Names::AsBefore && self.paths.is_empty() && self.handles.is_empty()
+    }
+
+    fn merge(&mut self, other: Unsynced) {
+        self.names = self.names.max(other.names);
+        for path in other.paths {
+            if !self.paths.contains(&path) {
+                self.paths.push(path);
+            }
+        }
+        let address = |handle: &Arc<dyn File>| Arc::as_ptr(handle).addr();
+        let listed: BTreeSet<usize> = self.handles.iter().map(address).collect();
+        let handles = other.handles.into_iter();
+        self.handles
+            .extend(handles.filter(|handle| !listed.contains(&address(handle))));
+    }
+}
+
+#[derive(Debug, Default)]
+struct Pending {
+    files: Unsynced,
+    /// A job has taken files from here and is syncing them.
+    is_running: bool,
+}
+
+/// Shared by a log and its sync jobs.
 #[derive(Debug, Default)]
 pub(super) struct Syncs {
+    /// One job runs at a time: the kernel reports a failure to only one of two concurrent syncs, and the other would succeed.
     turn: Mutex<()>,
+    pending: Mutex<Pending>,
     has_failed: AtomicBool,
 }
 
 impl Syncs {
-    pub(super) fn has_failed(&self) -> bool {
+    pub fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::Acquire)
     }
 
-    pub(super) fn fail(&self) {
+    pub fn fail(&self) {
         self.has_failed.store(true, Ordering::Release);
     }
 
-    pub(super) fn turn(&self) -> MutexGuard<'_, ()> {
-        self.turn.lock().expect("nobody panics while syncing")
+    /// Adds files for the next job that runs.
+    pub fn submit(&self, files: Unsynced) {
+        self.pending().files.merge(files);
     }
 
-    /// Whatever the error is: the pages may be dropped, and the next sync has nothing to report.
-    pub(super) fn sync(&self, file: &dyn File) -> io::Result<()> {
+    /// Returns true if every submitted file is durable.
+    pub fn is_idle(&self) -> bool {
+        let pending = self.pending();
+        !pending.is_running && pending.files.is_empty()
+    }
+
+    /// Returns true if a job would close file descriptors.
+    pub fn holds_descriptors(&self) -> bool {
+        !self.pending().files.handles.is_empty()
+    }
+
+    /// Returns a state without the failure, and with the files that are still unsynced. Waits for a running job.
+    pub fn after_rewrite(&self) -> Syncs {
+        let _turn = self.turn();
+        let next = Syncs::default();
+        next.submit(std::mem::take(&mut self.pending().files));
+        next
+    }
+
+    /// Syncs every submitted file. After an error, the remaining files wait for the next job.
+    pub fn run(&self, disk: &dyn Disk, dir: &Path) -> Result<(), LogFault> {
+        let _turn = self.turn();
+        if self.has_failed() {
+            return Err(LogFault::in_doubt(dir));
+        }
+        let mut files = {
+            let mut pending = self.pending();
+            pending.is_running = true;
+            std::mem::take(&mut pending.files)
+        };
+        let result = self.sync_files(disk, dir, &mut files);
+        let mut pending = self.pending();
+        pending.files.merge(files);
+        pending.is_running = false;
+        result
+    }
+
+    /// Removes from `files` what it has synced.
+    fn sync_files(&self, disk: &dyn Disk, dir: &Path, files: &mut Unsynced) -> Result<(), LogFault> {
+        for handle in &files.handles {
+            self.sync(&**handle)
+                .map_err(LogFault::io("sync a file of", dir))?;
+        }
+        files.handles.clear();
+        for path in &files.paths {
+            match disk.open(path, OpenHow::Write) {
+                // Retention or a truncation has removed the file.
+                Err(e) if e.kind() == io::ErrorKind::NotFound => {}
+                opened => {
+                    let file = opened.map_err(LogFault::io("open", path))?;
+                    self.sync(&*file).map_err(LogFault::io("sync", path))?;
+                }
+            }
+        }
+        files.paths.clear();
+        if files.names == Names::Changed {
+            self.sync_dir(disk, dir)?;
+        }
+        files.names = Names::AsBefore;
+        Ok(())
+    }
+
+    /// After any error the kernel may drop the dirty pages, and the next sync would report success.
+    fn sync(&self, file: &dyn File) -> io::Result<()> {
         file.sync_data().inspect_err(|_| self.fail())
+    }
+
+    fn sync_dir(&self, disk: &dyn Disk, dir: &Path) -> Result<(), LogFault> {
+        let fault = match disk.sync_dir(dir) {
+            // Not found: the partition was deleted while the job was queued.
+            Err(e) if e.kind() != io::ErrorKind::NotFound => LogFault::io("sync", dir)(e),
+            _ => return Ok(()),
+        };
+        // Without a file descriptor the sync was never attempted.
+        if !matches!(fault, LogFault::Shortage { .. }) {
+            self.fail();
+        }
+        Err(fault)
+    }
+
+    fn turn(&self) -> MutexGuard<'_, ()> {
+        self.turn.lock().expect("no thread panics while it syncs")
+    }
+
+    fn pending(&self) -> MutexGuard<'_, Pending> {
+        self.pending
+            .lock()
+            .expect("no thread panics while it holds the list")
     }
 }

@@ -148,11 +148,6 @@ impl Owned {
         job.map(|job| job.run()).transpose()
     }
 
-    /// A sync failed that was to close it.
-    pub fn not_closed(&mut self, job: SyncJob) {
-        self.log.not_synced(job);
-    }
-
     /// The log is closed in order, or could not be. What is written into the checkpoints then.
     pub fn closed(mut self, shared: &Shared, closed: Result<Option<Synced>, LogFault>) -> Option<Marks> {
         match closed {

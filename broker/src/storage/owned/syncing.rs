@@ -8,7 +8,6 @@ use broker_core::time::Moment;
 use partition_log::{LogFault, OpenReport, Synced};
 
 use super::super::dirs::Marks;
-use super::super::event::NotSynced;
 use super::super::shared::Shared;
 use super::super::sync::{self, Sync};
 use super::super::told::Waits;
@@ -41,16 +40,8 @@ impl Owned {
         let Some(job) = self.log.sync_job()? else {
             return Ok(());
         };
-        match sync::carry_out(&job, &shared.metrics) {
-            Ok(synced) => {
-                self.log.synced(synced);
-                Ok(())
-            }
-            Err(fault) => {
-                self.log.not_synced(job);
-                Err(fault)
-            }
-        }
+        self.log.synced(sync::carry_out(&job, &shared.metrics)?);
+        Ok(())
     }
 
     /// Before anything is written, or a leader hears of what is here: a sync that is owed comes first.
@@ -170,11 +161,10 @@ impl Owned {
     }
 
     /// The log was synced, or was not.
-    pub fn synced(&mut self, shared: &Shared, waits: &mut Waits, done: Result<Synced, NotSynced>) {
+    pub fn synced(&mut self, shared: &Shared, waits: &mut Waits, done: Result<Synced, LogFault>) {
         match done {
             Ok(synced) => self.log.synced(synced),
-            Err(NotSynced { job, fault }) => {
-                self.log.not_synced(job);
+            Err(fault) => {
                 self.sync_again = Some(shared.now().after(SYNC_AGAIN));
                 self.owes_sync |= self.log.is_in_doubt();
                 self.not_durable(shared, waits, &fault);
