@@ -1,14 +1,18 @@
 //! `cargo sim`: runs seeds, tells the shortest story of a failure and the command that replays it.
 #![allow(clippy::print_stdout, reason = "it talks to a terminal")]
 
+use std::ops::ControlFlow;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
-use sim::hunt::{Hunt, Order, hunt};
+use sim::hunt::{Hunt, Order, hunt_with};
 use sim::marks::Mark;
 use sim::plan::{Extra, FaultKind, Limits, Topology};
 use sim::run::{Outcome, command, run, shrink};
+
+/// A search prints its progress after this many seeds.
+const PROGRESS_SEEDS: usize = 500;
 
 /// Runs whole clusters from seeds, with faults, and judges them.
 #[derive(Parser)]
@@ -48,6 +52,9 @@ struct Arguments {
     /// Break this rule on purpose, in a build with the feature `mutants`.
     #[arg(long)]
     mutant: Option<String>,
+    /// Stop a search at the first failing seed.
+    #[arg(long)]
+    fail_fast: bool,
     /// Tell a failure in one line, without looking for less that still fails.
     #[arg(long)]
     brief: bool,
@@ -132,17 +139,38 @@ fn main() -> ExitCode {
         return one(&order, &arguments);
     }
     println!("seeds from {first} on");
-    let found = hunt(&order);
+    let found = search(&order, arguments.fail_fast);
     if arguments.hashes {
         let lines = found.runs.iter();
         lines.for_each(|(seed, tally)| println!("{seed} {:016x}", tally.hash));
     }
     summarise(&found);
-    if let Some((seed, outcome)) = &found.failure {
-        tell_failure(*seed, &order.limits, outcome, &arguments);
-        return ExitCode::FAILURE;
+    println!("{} of {} seeds failed", found.failures.len(), found.runs.len());
+    found.failures.iter().for_each(|failure| println!("{failure}"));
+    match found.failures.is_empty() {
+        true => ExitCode::SUCCESS,
+        false => ExitCode::FAILURE,
     }
-    ExitCode::SUCCESS
+}
+
+/// Prints each failing seed when it is found, and the progress of a long search.
+fn search(order: &Order, fail_fast: bool) -> Hunt {
+    let run_seed = |seed| {
+        let outcome = run(seed, &order.limits);
+        if outcome.violation.is_some() {
+            println!("seed {seed} failed");
+        }
+        outcome
+    };
+    hunt_with(order, run_seed, |found| {
+        if found.runs.len().is_multiple_of(PROGRESS_SEEDS) {
+            println!("{} seeds done, {} failed", found.runs.len(), found.failures.len());
+        }
+        match fail_fast && !found.failures.is_empty() {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    })
 }
 
 fn one(order: &Order, arguments: &Arguments) -> ExitCode {

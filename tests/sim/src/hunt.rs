@@ -1,15 +1,17 @@
-//! Many runs, one after the other or side by side, until one fails: what they were like, and the seed of the failure.
+//! The seed search: runs many seeds on several threads, and collects statistics and every failure.
 //!
 //! Must not: judge. A run judges itself.
 
+use std::fmt;
+use std::ops::ControlFlow;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::marks::Marks;
 use crate::plan::Limits;
-use crate::run::{Outcome, run};
-use crate::world::Tally;
+use crate::run::{Outcome, command, run};
+use crate::world::{Tally, Violation};
 
 /// A run that does less than this proves too little; the median one must do it.
 pub const MEDIAN_MIN: Least = Least {
@@ -53,36 +55,73 @@ pub struct Hunt {
     pub marks: Marks,
     /// How long it took.
     pub took: Duration,
-    /// The lowest seed whose run failed.
-    pub failure: Option<(u64, Outcome)>,
+    /// The runs that failed, ordered by seed.
+    pub failures: Vec<Failure>,
 }
 
-/// Runs seeds until there are no more, or one fails; those that have begun are finished.
+/// A seed that violates an invariant.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    /// The seed.
+    pub seed: u64,
+    /// The first violation of the run.
+    pub violation: Violation,
+    /// The command that repeats the run.
+    pub replay: String,
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Violation { what, how, .. } = &self.violation;
+        write!(
+            f,
+            "seed {} BROKEN: {what}: {how}\n  replay: {}",
+            self.seed, self.replay
+        )
+    }
+}
+
+/// Runs every seed of the order.
 #[must_use]
 pub fn hunt(order: &Order) -> Hunt {
+    hunt_with(
+        order,
+        |seed| run(seed, &order.limits),
+        |_| ControlFlow::Continue(()),
+    )
+}
+
+/// As [`hunt`], with `run_seed` for each seed. `progress` sees the results after each run, and may end the search.
+#[must_use]
+pub fn hunt_with(
+    order: &Order,
+    run_seed: impl Fn(u64) -> Outcome + Sync,
+    progress: impl Fn(&Hunt) -> ControlFlow<()> + Sync,
+) -> Hunt {
     let begun = Instant::now();
-    let (next, stop, found) = (
-        AtomicU64::new(0),
-        AtomicBool::new(false),
-        Mutex::new(Hunt::default()),
-    );
+    let (next, found) = (AtomicU64::new(0), Mutex::new(Hunt::default()));
     let work = || {
         loop {
             let is_late = order.until.is_some_and(|until| until <= Instant::now());
             let number = next.fetch_add(1, Ordering::Relaxed);
-            if is_late || order.count <= number || stop.load(Ordering::Relaxed) {
+            if is_late || order.count <= number {
                 return;
             }
             let seed = order.first + number;
-            let outcome = run(seed, &order.limits);
+            let outcome = run_seed(seed);
             let mut found = found.lock().expect("a run that panics is an outcome");
             found.marks.add(&outcome.marks);
             found.runs.push((seed, outcome.tally.clone()));
-            if outcome.violation.is_some() {
-                stop.store(true, Ordering::Relaxed);
-                if found.failure.as_ref().is_none_or(|(lowest, _)| seed < *lowest) {
-                    found.failure = Some((seed, outcome));
-                }
+            if let Some(violation) = outcome.violation {
+                let replay = command(seed, &order.limits);
+                found.failures.push(Failure {
+                    seed,
+                    violation,
+                    replay,
+                });
+            }
+            if progress(&found).is_break() {
+                return;
             }
         }
     };
@@ -92,6 +131,7 @@ pub fn hunt(order: &Order) -> Hunt {
     });
     let mut hunt = found.into_inner().expect("a run that panics is an outcome");
     hunt.runs.sort_by_key(|(seed, _)| *seed);
+    hunt.failures.sort_by_key(|failure| failure.seed);
     hunt.took = begun.elapsed();
     hunt
 }
@@ -200,9 +240,8 @@ mod tests {
         assert!(of(&[]).proves_enough().is_err());
     }
 
-    #[test]
-    fn jobs_share_the_seeds_and_each_is_run_once() {
-        let order = Order {
+    fn four_short_runs() -> Order {
+        Order {
             first: 1,
             count: 4,
             until: None,
@@ -211,9 +250,38 @@ mod tests {
                 safety_max: Some(Duration::from_millis(100)),
                 ..Limits::default()
             },
-        };
-        let hunt = hunt(&order);
+        }
+    }
+
+    #[test]
+    fn jobs_share_the_seeds_and_each_is_run_once() {
+        let hunt = hunt(&four_short_runs());
         let seeds: Vec<u64> = hunt.runs.iter().map(|(seed, _)| *seed).collect();
         assert_eq!(seeds, [1, 2, 3, 4]);
+    }
+
+    #[test]
+    fn the_search_continues_after_a_failure_and_lists_each_with_its_replay_command() {
+        let order = four_short_runs();
+        let odd_seeds_fail = |seed: u64| Outcome {
+            violation: (seed % 2 == 1).then(|| Violation {
+                at: Duration::ZERO,
+                what: "even seeds".to_owned(),
+                how: "this one is odd".to_owned(),
+            }),
+            ..run(seed, &order.limits)
+        };
+
+        let hunt = hunt_with(&order, odd_seeds_fail, |_| ControlFlow::Continue(()));
+
+        let listed: Vec<String> = hunt.failures.iter().map(ToString::to_string).collect();
+        assert_eq!(hunt.runs.len(), 4);
+        assert_eq!(
+            listed,
+            [
+                "seed 1 BROKEN: even seeds: this one is odd\n  replay: cargo sim 1 --safety-ms 100",
+                "seed 3 BROKEN: even seeds: this one is odd\n  replay: cargo sim 3 --safety-ms 100",
+            ]
+        );
     }
 }

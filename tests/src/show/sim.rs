@@ -9,7 +9,7 @@ use sim::corpus;
 use sim::hunt::{Hunt, Order, hunt};
 use sim::marks::{Mark, Marks};
 use sim::plan::Limits;
-use sim::run::{command, run};
+use sim::run::run;
 
 use super::{Board, at_least, mutants};
 use crate::binaries::workspace;
@@ -20,7 +20,8 @@ const MINUTES_MIN: u64 = 10;
 const CORES: usize = 2;
 /// What CI runs of the simulator, its fixed corpus included, takes no longer.
 const CI_MAX: Duration = Duration::from_secs(5 * 60);
-/// Fresh seeds in every CI run.
+/// The fixed seeds that CI runs in addition to the corpus.
+const CI_FIRST_SEED: &str = "1000";
 const CI_SEEDS: u64 = 200;
 /// Seeds whose hashes are compared between builds.
 const HASHED: std::ops::Range<u64> = 1..13;
@@ -131,10 +132,10 @@ fn hunted(minutes: u64) -> Result<String> {
 /// The stage of `.ci/run`, and the tests that hold the corpus, in the build that CI makes.
 fn as_in_ci() -> Result<String> {
     let script = std::fs::read_to_string(workspace().join(".ci/run"))?;
-    let stage = format!("examples/sim\" --seeds {CI_SEEDS} --jobs {CORES}");
+    let stage = format!("examples/sim\" {CI_FIRST_SEED} --seeds {CI_SEEDS} --jobs {CORES}");
     ensure!(
         script.contains(&stage),
-        "`.ci/run` does not run {CI_SEEDS} fresh seeds"
+        "`.ci/run` does not run {CI_SEEDS} fixed seeds"
     );
     cargo(&["test", "-q", "--no-run", "--workspace"])?;
     let began = Instant::now();
@@ -145,7 +146,7 @@ fn as_in_ci() -> Result<String> {
     );
     let corpus = began.elapsed();
     let (seeds, jobs) = (CI_SEEDS.to_string(), CORES.to_string());
-    let fresh = cargo(&[
+    let output = cargo(&[
         "run",
         "-q",
         "-p",
@@ -153,17 +154,18 @@ fn as_in_ci() -> Result<String> {
         "--example",
         "sim",
         "--",
+        CI_FIRST_SEED,
         "--seeds",
         &seeds,
         "--jobs",
         &jobs,
     ])?;
-    let ran = fresh.lines().find(|line| line.contains(" seeds, "));
+    let ran = output.lines().find(|line| line.contains(" seeds, "));
     let ran = ran.filter(|line| line.starts_with(&format!("{CI_SEEDS} ")));
-    let ran = ran.with_context(|| format!("{CI_SEEDS} seeds were to be run: {fresh}"))?;
+    let ran = ran.with_context(|| format!("{CI_SEEDS} seeds were to be run: {output}"))?;
     let took = began.elapsed();
     let figure = format!(
-        "{} s, {} s of it the corpus; fresh: {ran}",
+        "{} s, {} s of it the corpus; then {ran}",
         took.as_secs(),
         corpus.as_secs()
     );
@@ -199,15 +201,9 @@ pub(super) fn line_of(tests: &str, words: &str) -> Result<String> {
 }
 
 pub(super) fn no_failure(found: &Hunt) -> Result<()> {
-    let Some((seed, outcome)) = &found.failure else {
-        return Ok(());
-    };
-    let violation = outcome.violation.as_ref();
-    let what = violation.map_or(String::new(), |it| format!("{}: {}", it.what, it.how));
-    anyhow::bail!(
-        "seed {seed}: {what}\nreplay: {}",
-        command(*seed, &Limits::default())
-    )
+    let failures: Vec<String> = found.failures.iter().map(ToString::to_string).collect();
+    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
 }
 
 /// The tests of the real quorum in a simulated network.

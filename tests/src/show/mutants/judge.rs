@@ -50,7 +50,10 @@ fn in_seeds(name: &str, (most, held): (u64, &str), broken: &str) -> Result<Strin
         command.args([first, "--brief"]).args(more);
         Ok(command.args(held.split_whitespace()).output()?)
     };
-    let with = sim("1", &["--seeds", &most.to_string(), "--mutant", name])?;
+    let with = sim(
+        "1",
+        &["--seeds", &most.to_string(), "--fail-fast", "--mutant", name],
+    )?;
     let told = text(&with);
     let line = told
         .lines()
