@@ -82,7 +82,6 @@ pub fn moment(text: &str) -> Result<i64, String> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -123,8 +122,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn every_number_is_a_span_or_is_refused(count in proptest::num::f64::ANY, unit in "(ms|s|m|h|d)") {
             prop_assert_eq!(seconds(&format!("{count}{unit}")).is_ok_and(|span| span <= ENDLESS), 0.0 <= count);

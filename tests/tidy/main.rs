@@ -258,6 +258,13 @@ fn a_module_without_a_header_is_caught() {
     );
 }
 
+/// Without this variable, proptest picks a random seed and a test can fail on an unchanged tree.
+#[test]
+fn property_tests_run_with_a_fixed_seed() {
+    let seed = std::env::var("PROPTEST_RNG_SEED").expect("`.cargo/config.toml` sets it");
+    assert!(seed.parse::<u64>().is_ok(), "proptest ignores the seed {seed:?}");
+}
+
 #[test]
 fn no_test_sleeps_or_is_ignored() {
     holds(words::sleeps_and_ignored_tests(&Tree::of_this_workspace()));

@@ -63,7 +63,6 @@ fn unreadable(why: &str) -> io::Error {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -86,8 +85,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn a_text_reads_back_from_each_form_of_unicode(text in "[a-z#ü ]{8}[^\0\u{feff}]*", mark in "\u{feff}?") {
             let saved = format!("{mark}{text}");

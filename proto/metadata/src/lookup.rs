@@ -136,13 +136,10 @@ mod tests {
     use std::collections::BTreeSet;
 
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn bits_are_a_set(steps in prop::collection::vec((any::<bool>(), 0..2, 0..2_u128, prop_oneof![0..3, 61..67, 126..130]), 0..200)) {
             let (mut bits, mut set, mut anew) = (ByBroker::default(), BTreeSet::new(), ByBroker::default());

@@ -37,7 +37,6 @@ mod tests {
     use bytes::BufMut as _;
     use proptest::collection::vec;
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::topics;
 
@@ -48,8 +47,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn topics_are_read_whatever_follows_and_never_in_part(names in vec("[a-z]{0,9}", 0..5), rest: Vec<u8>) {
             let mut bytes = vec![0, 3];

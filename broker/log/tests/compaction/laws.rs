@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use partition_log::{Log, LogConfig, Opening, Tombstones};
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use wire::batch::{BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
@@ -106,7 +105,7 @@ fn config() -> LogConfig {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 100, rng_seed: RngSeed::Fixed(29), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
     fn a_cleaned_log_says_what_it_said_and_in_the_end_says_it_once(steps in steps()) {

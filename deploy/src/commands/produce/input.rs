@@ -134,7 +134,6 @@ impl<R: BufRead> Read for Decoding<R> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -171,8 +170,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn lines_are_the_same_however_they_are_saved(typed in proptest::collection::vec("[a ;Ä上😀]{0,6}", 0..6), end in "\n|\r\n|\r") {
             let text = typed.iter().fold("\u{feff}".to_owned(), |text, line| text + line + &end);

@@ -232,13 +232,10 @@ fn is_span(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::is_span;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn a_span_has_its_units_in_order(days in "([0-9]{1,3}D)?", hours in "[0-9]{1,2}H", seconds in "[0-9](\\.[0-9])?S", any in ".*") {
             let spans = [format!("P{days}T{hours}{seconds}"), format!("P{days}T{seconds}{hours}"), format!("P{days}T"), format!("P{hours}"), format!("P-{any}")];

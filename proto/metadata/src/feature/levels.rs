@@ -249,11 +249,6 @@ mod tests {
     }
 
     proptest::proptest! {
-        #![proptest_config(proptest::test_runner::Config {
-            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-            ..Default::default()
-        })]
-
         #[test]
         fn whatever_is_taken_for_a_level_is_served_and_is_read_as_it_is_shown(text in "[0-9.]{0,5}(-IV[0-9])?|.*") {
             for (name, _) in SERVED {

@@ -80,7 +80,6 @@ impl std::str::FromStr for Path {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -98,8 +97,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn any_name_is_one_level_and_is_read_as_it_is_shown(name in "(?s).+", other in "(?s).+") {
             let (folder, shown) = (path("/groups"), path("/groups").join(&name).to_string());

@@ -2,7 +2,6 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use super::bench::settings;
 use crate::group::classic::Group;
@@ -46,8 +45,6 @@ fn loaded(log: &[Written]) -> Option<Group> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
     #[test]
     fn compaction_changes_no_group(log in vec((0..3, 0..4), 0..12), clean in 0..12_usize) {
         let (head, tail) = log.split_at(clean.min(log.len()));
