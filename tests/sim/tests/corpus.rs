@@ -328,3 +328,24 @@ fn a_clean_shutdown_with_a_queued_sync_job_survives_a_power_loss() {
     };
     must_hold(910_001_144, &limits);
 }
+
+/// A leader that had copied a compacted log knew a start of an epoch that was too late. A returning follower truncated only to
+/// there, and kept uncommitted records below the high watermark.
+#[test]
+fn a_leader_that_copied_a_compacted_log_finds_where_a_follower_diverges() {
+    let limits = Limits {
+        faults: Some(vec![8, 9, 11, 12]),
+        safety_max: Some(Duration::from_millis(8_525)),
+        without: vec![
+            Extra::Groups,
+            Extra::BitRot,
+            Extra::Directories,
+            Extra::Reassign,
+            Extra::Transactions,
+            Extra::Upgrades,
+            Extra::Unclean,
+        ],
+        ..Limits::default()
+    };
+    must_hold(2_740_468_898, &limits);
+}

@@ -10,6 +10,7 @@ use host::WallMs;
 use super::keys::KeyRoom;
 use super::walk::{Source, Wanted};
 use crate::config::LogConfig;
+use crate::epochs::EpochHistory;
 use crate::files::LogHost;
 use crate::producers::LastWord;
 use crate::segment::Segment;
@@ -69,6 +70,7 @@ pub(crate) struct Order {
     /// What of them was never cleaned.
     pub dirty: Range<Offset>,
     pub producers: BTreeMap<ProducerId, LastWord>,
+    pub epochs: Arc<EpochHistory>,
     pub wanted: Wanted,
 }
 

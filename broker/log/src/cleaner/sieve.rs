@@ -9,8 +9,9 @@ use super::order::{Order, Tombstones};
 use super::survey::Survey;
 use super::transactions::{Batches, Transactions};
 use super::walk::each_record;
+use crate::epochs::EpochStart;
 use crate::segment::AbortedEntry;
-use crate::types::{Offset, ProducerId};
+use crate::types::{LeaderEpoch, Offset, ProducerId};
 
 /// What becomes of a batch.
 #[derive(Debug, PartialEq, Eq)]
@@ -59,8 +60,9 @@ impl Sieve<'_> {
         let header = &batch.header;
         if header.attributes.is_control() {
             let ended = self.carried.transactions.ended(header);
+            let fate = self.or_its_header(batch, place, |sieve| sieve.marker(batch, ended.batches))?;
             return Ok(Sifted {
-                fate: self.or_its_header(batch, place, |sieve| sieve.marker(batch, ended.batches))?,
+                fate: self.keep_epoch_start(header, fate),
                 aborted: ended.aborted.filter(|_| ended.batches != Batches::NoneMet),
             });
         }
@@ -70,7 +72,35 @@ impl Sieve<'_> {
             Fate::Stays | Fate::Becomes(_) => Batches::SomeStay,
         };
         self.carried.transactions.met(header, became);
-        Ok(Sifted { fate, aborted: None })
+        Ok(Sifted {
+            fate: self.keep_epoch_start(header, fate),
+            aborted: None,
+        })
+    }
+
+    /// Leaves an empty batch where a leader epoch starts. A follower learns the start of an epoch from its first batch, and as
+    /// leader it uses that offset to tell other replicas where to truncate. Nothing can diverge before epoch 0.
+    fn keep_epoch_start(&self, header: &BatchHeader, fate: Fate) -> Fate {
+        let start = EpochStart {
+            epoch: LeaderEpoch(header.partition_leader_epoch),
+            start: Offset(header.base_offset),
+        };
+        let entries = self.order.epochs.entries();
+        let starts_epoch = || {
+            entries
+                .binary_search_by_key(&start.epoch, |entry| entry.epoch)
+                .is_ok_and(|at| entries[at] == start)
+        };
+        match fate {
+            Fate::Goes if 0 < start.epoch.0 && starts_epoch() => {
+                let placeholder = Thinned::placeholder(header);
+                match placeholder.header == *header {
+                    true => Fate::Stays,
+                    false => Fate::Becomes(placeholder),
+                }
+            }
+            fate => fate,
+        }
     }
 
     /// L-40: a producer goes on from its last batches, and whoever reads to the end must get there.

@@ -189,6 +189,7 @@ impl Log {
                 .collect(),
             dirty: dirt.dirty,
             producers: self.producers.last_words(self.bounds.high_watermark),
+            epochs: self.epochs.clone(),
             wanted: self.cleanliness.wanted.clone(),
         })))
     }

@@ -338,3 +338,41 @@ fn a_checkpoint_behind_the_end_of_a_log_says_nothing() {
 
     assert_eq!(shown(&log), "1:a=2");
 }
+
+/// A new replica copied a log in which the first batches of an epoch were compacted away, and recorded a later start for that
+/// epoch. As leader it then let a returning follower keep uncommitted records at those offsets.
+#[test]
+fn a_replica_that_copies_a_compacted_log_learns_where_each_leader_epoch_starts() {
+    let (_, mut log) = table();
+    for epoch in [1, 1, 2, 2, 4, 4, 4] {
+        let batch = filled(of_producer(7, 0).transactional(), &[("k", Some("aborted"))]);
+        let append = partition_log::LeaderAppend {
+            origin: partition_log::Origin::Coordinator,
+            ..by_leader(epoch)
+        };
+        log.append_as_leader(&batch, append).unwrap();
+    }
+    let mut marker = of_producer(7, -1).transactional().control();
+    marker.append(NOW.0, Some(&[0; 4]), Some(&[0; 6]), &[]);
+    let append = partition_log::LeaderAppend {
+        origin: partition_log::Origin::Coordinator,
+        ..by_leader(4)
+    };
+    log.append_as_leader(&parsed(marker), append).unwrap();
+    for round in 0..3 {
+        log.append_as_leader(&plain(&[("k", Some("v"))]), by_leader(5 + round))
+            .unwrap();
+        support::publish_all(&mut log);
+        seal(&mut log);
+        clean(&mut log, after(i64::from(round) * 2 * RETENTION_MS)).unwrap();
+    }
+
+    let (_, mut replica) = table();
+    let copied = read_all(&log.view(), Offset::ZERO);
+    replica.append_as_follower(&copied, LeaderEpoch(7), NOW).unwrap();
+    support::publish_all(&mut replica);
+
+    assert_eq!(replica.view().epochs().entries(), log.view().epochs().entries());
+    assert_eq!(shown(&replica), "10:k=v");
+    assert_eq!(replica.open_transactions().count(), 0);
+}

@@ -2,7 +2,7 @@
 //!
 //! Offsets, sequences and the producer stay what they were. Must not: decide which records stay.
 
-use super::header::{BatchHeader, HEADER_SIZE, TimestampType};
+use super::header::{Attributes, BatchHeader, HEADER_SIZE, TimestampType};
 use super::record::Record;
 use crate::codec::{Codec, Folding};
 use crate::varint;
@@ -95,6 +95,17 @@ impl Thinned {
             ..*original
         };
         Thinned::sealed(header, Vec::new())
+    }
+
+    /// An empty batch that keeps only the offsets, the leader epoch and the timestamp. It belongs to no producer or transaction.
+    pub fn placeholder(original: &BatchHeader) -> Thinned {
+        Thinned::empty(&BatchHeader {
+            attributes: Attributes::default().with_timestamp_type(original.attributes.timestamp_type()),
+            producer_id: -1,
+            producer_epoch: -1,
+            base_sequence: -1,
+            ..*original
+        })
     }
 
     fn sealed(mut header: BatchHeader, records: Vec<u8>) -> Thinned {
