@@ -349,3 +349,14 @@ fn a_leader_that_copied_a_compacted_log_finds_where_a_follower_diverges() {
     };
     must_hold(2_740_468_898, &limits);
 }
+
+/// A fenced producer's EndTxn was taken for a retry, so two producers shared an epoch and a committed transaction lost its records.
+#[test]
+fn a_fenced_producer_never_shares_the_epoch_of_its_successor() {
+    let limits = Limits {
+        faults: Some(vec![0, 1, 6, 7, 9, 10, 11, 12]),
+        without: vec![Extra::StopAll, Extra::Compaction, Extra::Upgrades, Extra::Unclean],
+        ..Limits::default()
+    };
+    must_hold(15_800_033, &limits);
+}

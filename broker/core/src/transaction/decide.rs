@@ -83,7 +83,8 @@ impl Decider {
         let held = held.ok_or(Refusal::OtherProducerId)?;
         let (given, bumps) = (end.producer, end.version == Version::Two);
         let is_repeated = match bumps {
-            true => held.has_just_left(given),
+            // Only the end of a version 2 transaction bumps the epoch. After any other bump, `given` was fenced.
+            true => held.has_just_left(given) && held.version == Version::Two,
             false => given == held.producer,
         };
         match held.state {

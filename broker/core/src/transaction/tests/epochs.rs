@@ -2,11 +2,11 @@
 
 use metadata::ids::ProducerId;
 
-use super::bench::{Bench, ID, add, end, init};
+use super::bench::{Bench, ID, add, adding, end, init};
 use crate::shard::{Outcome, Unwritten};
 use crate::transaction::Decision::{Abort, Commit};
 use crate::transaction::Version::{Two, Zero};
-use crate::transaction::{Answer, Producer, Refusal, Request};
+use crate::transaction::{Adding, Answer, Producer, Refusal, Request};
 
 const LAST: i16 = i16::MAX - 1;
 const NEXT: Producer = Producer {
@@ -158,4 +158,20 @@ fn a_producer_id_is_taken_only_for_who_gets_it() {
     bench.settle();
     bench.init(None).unwrap();
     assert_eq!(bench.next_id, Some(101));
+}
+
+/// A version 0 transaction does not bump the epoch, so the previous epoch belongs to the producer that was fenced. Its EndTxn was
+/// taken for a retry, and it got its successor's epoch. Leaders then dropped its records as duplicates, and it committed nothing.
+#[test]
+fn a_fenced_version_2_producer_does_not_get_the_epoch_of_a_version_0_successor() {
+    let mut bench = Bench::new();
+    let fenced = bench.init(None).unwrap();
+    let successor = bench.init(None).unwrap();
+    bench.told(adding(successor, &[0], Adding::Adds(Zero))).unwrap();
+    bench.told(end(successor, Abort, Zero)).unwrap();
+    bench.settle();
+
+    let response = bench.told(end(fenced, Abort, Two));
+
+    assert_eq!(response, Err(Refusal::Fenced));
 }
