@@ -6,6 +6,7 @@
 mod cleaner;
 mod clients;
 mod controllers;
+mod convert;
 mod coordinator;
 mod errors;
 mod essential;
@@ -22,6 +23,5 @@ mod reminder;
 mod repeated;
 mod replication;
 pub mod run;
-mod seam;
 mod storage;
 mod transactions;

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use broker_core::time::Moment;
+use ids::Moment;
 
 /// The clock of one thing that goes on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

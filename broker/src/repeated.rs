@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::time::Moment;
+use ids::Moment;
 
 use crate::reminder::Reminder;
 

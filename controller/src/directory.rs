@@ -10,8 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use host::{Disk, Entropy, LockGuard, replace_file};
-use metadata::ids::{ControllerId, DirectoryId};
-use metadata::uuid::Uuid;
+use ids::{ControllerId, DirectoryId, Uuid};
 
 use crate::meta_properties::{self, Illegible, MetaProperties};
 

@@ -13,13 +13,13 @@ use controller_core::driver::Driver;
 use controller_core::driver::event::{
     CommandId, Effect, Entry, Event, LogPosition, Publication, Quarantine, TICK_INTERVAL_MS,
 };
-use controller_core::time::{Moment, Now};
+use controller_core::time::Now;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use host::Clock;
+use ids::{BrokerId, MetadataOffset, Moment, Term};
 use metadata::dump::{DumpHeader, dump};
 use metadata::finalising::is_lowered;
-use metadata::ids::{BrokerId, MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::replay::Application;
@@ -29,7 +29,7 @@ use tokio::time::MissedTickBehavior;
 
 use crate::announce;
 use crate::history::History;
-use crate::inbox::{Answer, Asking, Input, moment};
+use crate::inbox::{Answer, Asking, Input};
 use crate::metrics::ControllerMetrics;
 use crate::published::Published;
 use crate::quorum::{Committed, Dump, Outcome, Quorum};
@@ -115,7 +115,7 @@ impl Shell {
                     self.drain(&mut committed, &mut inputs).await;
                     self.look_at_quorum().await;
                     self.step(Event::Tick).await;
-                    *self.doubted.lock() = self.driver.doubted(moment(self.clock.as_ref()));
+                    *self.doubted.lock() = self.driver.doubted(self.clock.now());
                 }
                 next = committed.recv() => match next {
                     Some(next) => self.committed(next).await,
@@ -193,7 +193,7 @@ impl Shell {
                 command,
                 answer,
             } => {
-                let waited = moment(self.clock.as_ref()).0.saturating_sub(arrived.0);
+                let waited = self.clock.now().since(arrived);
                 self.metrics.queue_time.record(waited);
                 self.metrics.commands.inc();
                 let Asking {
@@ -250,7 +250,7 @@ impl Shell {
         let Some(ago) = standing.acknowledged_ago else {
             return;
         };
-        let at = Moment(moment(self.clock.as_ref()).0.saturating_sub(ago));
+        let at = Moment::from_start(self.clock.now().since_start().saturating_sub(ago));
         if self.acknowledged < Some(at) {
             self.acknowledged = Some(at);
             self.step(Event::QuorumAcknowledged { term, at }).await;
@@ -259,11 +259,11 @@ impl Shell {
 
     async fn step(&mut self, event: Event) {
         let now = Now {
-            at: moment(self.clock.as_ref()),
+            at: self.clock.now(),
             wall_time_ms: self.clock.wall().0,
         };
         let effects = self.driver.step(now, event);
-        let took = moment(self.clock.as_ref()).0.saturating_sub(now.at.0);
+        let took = self.clock.now().since(now.at);
         self.metrics.processing_time.record(took);
         for effect in effects {
             self.carry_out(effect).await;

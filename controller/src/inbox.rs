@@ -4,16 +4,14 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use controller_core::command::{Command, Reply};
 use controller_core::liveness::{StreamEnd, StreamId};
 use controller_core::refusal::Refusal;
 use controller_core::requester::Requester;
-use controller_core::time::Moment;
 use host::Clock;
+use ids::{MetadataOffset, Moment, Term};
 use metadata::batch::Provenance;
-use metadata::ids::{MetadataOffset, Term};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::space::Space;
@@ -119,7 +117,7 @@ impl Inbox {
     /// The moment now, for stamps.
     #[must_use]
     pub fn moment(&self) -> Moment {
-        moment(self.clock.as_ref())
+        self.clock.now()
     }
 
     /// Queues a command that reached this process at `arrived`.
@@ -199,10 +197,4 @@ impl Inbox {
 /// leads out of it, must not be refused with it.
 fn grows(command: &Command) -> bool {
     matches!(command, Command::CreateTopics(_) | Command::CreatePartitions(_))
-}
-
-/// The clock's reading as the core takes it.
-#[must_use]
-pub fn moment(clock: &dyn Clock) -> Moment {
-    Moment(Duration::from_nanos(clock.now().0))
 }

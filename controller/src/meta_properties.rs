@@ -3,9 +3,8 @@
 //! A file that was cut, emptied or overwritten in part is told apart from one that belongs to somebody else: the first is
 //! damage, the second a mistake that must not be mended. Must not touch a disk.
 
+use ids::{ControllerId, Uuid};
 use metadata::config::{parse_properties, render_property};
-use metadata::ids::ControllerId;
-use metadata::uuid::Uuid;
 
 /// What the file says.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

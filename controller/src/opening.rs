@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Disk, Entropy, OpenHow};
+use ids::DirectoryId;
 use metadata::config::ControllerSettings;
-use metadata::ids::DirectoryId;
 use parking_lot::Mutex;
 
 use crate::directory::Directory;

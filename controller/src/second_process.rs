@@ -8,8 +8,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ids::ControllerId;
 use metadata::config::ControllerSettings;
-use metadata::ids::ControllerId;
 use net::Listener;
 use tokio::sync::mpsc;
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use ids::{MetadataOffset, Term};
 use metadata::dump::DumpHeader;
-use metadata::ids::{MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::record::Record;
 use millrace_proto::v1::follow_event::Event;

@@ -4,6 +4,7 @@ use crate::source::{Tree, lines_with};
 
 /// Folder, package, and the packages of ours that it may import in what it ships.
 const TABLE: &[(&str, &str, &[&str])] = &[
+    ("proto/ids", "ids", &[]),
     ("proto/metadata", "metadata", &[]),
     ("proto/host", "host", &[]),
     ("proto/tls", "tls", &["metadata", "host"]),
@@ -89,7 +90,7 @@ const FOREIGN_TO_PURE: &[&str] = &[
     "smallvec",
     "thiserror",
 ];
-const PURE: &[&str] = &["proto/metadata", "controller/core", "broker/core"];
+const PURE: &[&str] = &["proto/ids", "proto/metadata", "controller/core", "broker/core"];
 
 /// Complaints about imports that the table does not have.
 pub fn outside_the_table(tree: &Tree) -> Vec<String> {
@@ -108,7 +109,8 @@ pub fn outside_the_table(tree: &Tree) -> Vec<String> {
         };
         for dependency in shipped_dependencies(&file.text) {
             let ours = TABLE.iter().any(|(_, package, _)| *package == dependency) || dependency == "tests";
-            if ours && !allowed.contains(&dependency.as_str()) {
+            // Every package may use the ID types.
+            if ours && dependency != "ids" && !allowed.contains(&dependency.as_str()) {
                 complaints.push(format!("{}: {name} must not import {dependency}", file.path));
             }
             if !ours && PURE.contains(&folder) && !FOREIGN_TO_PURE.contains(&dependency.as_str()) {

@@ -3,10 +3,16 @@
 use crate::source::{Tree, lines_with};
 
 /// Crates that decide and never do.
-const PURE: &[&str] = &["proto/metadata/src", "controller/core/src", "broker/core/src"];
+const PURE: &[&str] = &[
+    "proto/ids/src",
+    "proto/metadata/src",
+    "controller/core/src",
+    "broker/core/src",
+];
 
 /// Crates without an event loop of their own: the pure ones, and those that answer before they return.
 const WITHOUT_ASYNC: &[&str] = &[
+    "proto/ids/src",
     "proto/metadata/src",
     "proto/host/src",
     "controller/core/src",
@@ -18,6 +24,7 @@ const WITHOUT_ASYNC: &[&str] = &[
 /// Everything that ships, `host` excepted.
 const OUTSIDE_HOST: &[&str] = &[
     "proto/src",
+    "proto/ids/src",
     "proto/metadata/src",
     "proto/observe/src",
     "controller/src",

@@ -17,9 +17,9 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ids::{BrokerId, ControllerId, IncarnationId, MetadataOffset, Moment, Term};
 use metadata::batch::MetadataBatch;
 use metadata::dump::DumpHeader;
-use metadata::ids::{BrokerId, ControllerId, IncarnationId, MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::replay::{Application, Skip};
@@ -27,7 +27,6 @@ use metadata::replay::{Application, Skip};
 pub use self::effect::{Effect, Fault};
 pub use self::event::{Event, Lineage, Piece, Place, StreamId};
 use crate::mutants::{self, Mutant};
-use crate::time::Moment;
 
 /// After so many idle intervals without progress another controller is tried: each of them brings a no-op at least.
 const IDLE_INTERVALS_MAX: u32 = 3;

@@ -6,12 +6,11 @@ mod tests;
 
 use std::time::Duration;
 
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, Moment, PartitionId};
 use metadata::image::Image;
 use metadata::record::Endpoint;
 
 use crate::fetch::LeaderHint;
-use crate::time::Moment;
 
 /// How long a Produce may wait for the news that this broker leads. A client learns of a move from whichever broker
 /// hears first; the others follow within a round trip of the controllers.
@@ -63,7 +62,7 @@ pub fn arrival(
     image: &Image,
     partition: PartitionId,
     me: BrokerId,
-    deposed: Option<metadata::ids::LeaderEpoch>,
+    deposed: Option<ids::LeaderEpoch>,
     arrived: Moment,
     now: Moment,
 ) -> Arrival {

@@ -7,8 +7,8 @@ mod tests;
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 
+use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::delta::Delta;
-use metadata::ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::{Image, Partition};
 use metadata::record::ConfigResource;
 

@@ -30,6 +30,5 @@ pub mod shard;
 #[cfg(test)]
 mod testing;
 pub mod throttle;
-pub mod time;
 pub mod transaction;
 pub mod witness;

@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment};
 use metadata::image::{Broker, Image};
 
 pub use self::clean_stop::CleanStop;
@@ -28,7 +28,6 @@ pub use self::event::{Event, Heartbeat, HeartbeatAnswer, Refusal, Wish};
 pub use self::search::Presence;
 use self::search::Search;
 use self::session::{Answered, Session};
-use crate::time::Moment;
 
 /// While catching up, heartbeats ask often whether it is enough (R1.10).
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);

@@ -1,7 +1,7 @@
 //! Of which logs a broker tells the controller with each heartbeat, so that an unclean election takes the best one and knows its
 //! price.
 
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 
 /// As many as fit into a heartbeat with room to spare.

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::ids::TopicId;
+use ids::TopicId;
 
 /// The names of the logs that this process has opened, and the topics that have them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,7 +79,7 @@ impl<N: Ord> Names<N> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use metadata::uuid::Uuid;
+    use ids::Uuid;
 
     const EARLIER: TopicId = TopicId(Uuid(1));
     const LATER: TopicId = TopicId(Uuid(2));

@@ -1,12 +1,8 @@
-//! Positions in a partition's log. The log has its own types; the shell translates at the seam.
+//! The log start offset, the log end offset and the high watermark, each as its own type.
 
 use std::fmt;
 
-use metadata::ids::LeaderEpoch;
-
-/// Position of one record in a partition's log. Never negative.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Offset(pub i64);
+use ids::{LeaderEpoch, Offset};
 
 /// The first offset that may still be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -51,12 +47,6 @@ impl LogFacts {
             end,
             watermark: HighWatermark(saved.0.max(start.0).min(end.0)),
         }
-    }
-}
-
-impl fmt::Display for Offset {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&self.0, f)
     }
 }
 

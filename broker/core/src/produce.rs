@@ -6,10 +6,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
-
-use crate::offsets::Offset;
-use crate::time::Moment;
+use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 
 /// What a producer wants to be told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

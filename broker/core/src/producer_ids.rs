@@ -6,9 +6,7 @@ mod tests;
 
 use std::time::Duration;
 
-use metadata::ids::ProducerId;
-
-use crate::time::Moment;
+use ids::{Moment, ProducerId};
 
 /// How long to wait after the controller refused, or could not be asked.
 const RETRY_AFTER: Duration = Duration::from_millis(50);

@@ -7,10 +7,9 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use metadata::ids::PartitionId;
+use ids::{Moment, PartitionId};
 
 use crate::replica::Proposal;
-use crate::time::Moment;
 
 /// After a request failed as a whole it is sent again so much later (R3.56).
 const RESEND_AFTER: Duration = Duration::from_millis(50);

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 
 /// How many partitions are named.

@@ -10,10 +10,10 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId};
+use ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 pub use self::cache::{Cache, Context, ReaderKind, Request, SessionRefusal};
-use crate::offsets::{HighWatermark, LogStart, Offset};
+use crate::offsets::{HighWatermark, LogStart};
 
 /// Names a session. Never 0: that means none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -5,21 +5,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::batch::{MetadataBatch, Provenance};
-use metadata::ids::{
-    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, PartitionEpoch,
-    PartitionId, PartitionIndex, Term, TopicId,
+use ids::{
+    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, Moment, Offset,
+    PartitionEpoch, PartitionId, PartitionIndex, Term, TopicId, Uuid,
 };
+use metadata::batch::{MetadataBatch, Provenance};
 use metadata::image::{Image, Partition};
 use metadata::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, Endpoint, LeaderChange, LeaderRecovery,
     PartitionChanged, PartitionCreated, Record, SecurityProtocol,
 };
-use metadata::uuid::Uuid;
 
-use crate::offsets::{HighWatermark, LogEnd, LogFacts, LogStart, Offset};
+use crate::offsets::{HighWatermark, LogEnd, LogFacts, LogStart};
 use crate::replica::{Assignment, MinInSync, Registration, Standing};
-use crate::time::Moment;
 
 pub const TOPIC: TopicId = TopicId(Uuid(0x0123_4567_89ab_4def_8123_4567_89ab_cdef));
 

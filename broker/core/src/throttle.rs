@@ -5,13 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::ids::{BrokerId, PartitionId, PartitionIndex, TopicId};
+use ids::{BrokerId, Moment, Offset, PartitionId, PartitionIndex, TopicId};
 use metadata::image::Image;
 use metadata::moves::{ALL, ThrottleKeys};
 use metadata::record::ConfigResource;
-
-use crate::offsets::Offset;
-use crate::time::Moment;
 
 const MICROS: i128 = 1_000_000;
 

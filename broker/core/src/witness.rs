@@ -10,11 +10,9 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use metadata::ids::{BrokerEpoch, BrokerId};
+use ids::{BrokerEpoch, BrokerId, Moment};
 use metadata::image::Image;
 use metadata::testimony::{Doubt, Sign, Testimony};
-
-use crate::time::Moment;
 
 /// So many brokers are watched on either side, by number and round the ends: a cluster of five knows itself whole.
 const NEIGHBOURS: usize = 2;

@@ -5,7 +5,7 @@ mod model;
 
 use broker_core::fetch::divergence;
 use broker_core::fetcher::truncation_point;
-use metadata::ids::LeaderEpoch;
+use ids::LeaderEpoch;
 use model::log::{Log, Record};
 use model::{World, connection, moves};
 use proptest::prelude::*;

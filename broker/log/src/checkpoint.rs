@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use crate::epochs::EpochStart;
-use crate::types::{DirectoryId, IncarnationId, LeaderEpoch, Offset, TopicId, TopicPartition};
+use crate::types::TopicPartition;
+use ids::{DirectoryId, IncarnationId, LeaderEpoch, Offset, TopicId};
 
 /// Whose directory it is, as its `meta.properties` says.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,7 +96,7 @@ pub(crate) fn parse_topic(text: &str) -> Option<TopicId> {
     let version = lines.next()?.strip_prefix("version:")?.trim();
     let topic = lines.next()?.strip_prefix("topic_id:")?.trim();
     (version == "0").then_some(())?;
-    TopicId::parse(topic)
+    topic.parse().ok()
 }
 
 /// The contents of `meta.properties`.
@@ -127,8 +128,11 @@ pub(crate) fn parse_meta_properties(text: &str) -> Result<MetaProperties, String
         return Err(format!("version {} where 1 is known", get("version")?));
     }
     let node_id = get("node.id")?;
-    let directory_id =
-        |id: &String| DirectoryId::parse(id).ok_or_else(|| format!("directory.id {id} is no id"));
+    let directory_id = |id: &String| {
+        id.parse()
+            .ok()
+            .ok_or_else(|| format!("directory.id {id} is no id"))
+    };
     Ok(MetaProperties {
         cluster_id: get("cluster.id")?.clone(),
         node_id: node_id
@@ -173,7 +177,7 @@ fn parse_epoch(value: &str) -> Option<i64> {
 fn parse_unserved(value: &str) -> Vec<IncarnationId> {
     let list = value.strip_prefix('[').and_then(|rest| rest.split_once(']'));
     let ids = list.map(|(ids, _)| ids.split(',')).into_iter().flatten();
-    ids.filter_map(|id| IncarnationId::parse(id.trim().trim_matches('"')))
+    ids.filter_map(|id| id.trim().trim_matches('"').parse().ok())
         .collect()
 }
 
@@ -231,7 +235,7 @@ mod tests {
 
     #[test]
     fn a_partitions_identity_has_kafkas_text() {
-        let topic = TopicId::parse("ASNFZ4mrze_-3LqYdlQyEA").unwrap();
+        let topic = "ASNFZ4mrze_-3LqYdlQyEA".parse::<TopicId>().unwrap();
         assert_eq!(write_topic(topic), "version: 0\ntopic_id: ASNFZ4mrze_-3LqYdlQyEA");
         assert_eq!(
             parse_topic("version: 0\ntopic_id: ASNFZ4mrze_-3LqYdlQyEA\n"),
@@ -297,7 +301,10 @@ mod tests {
     fn the_clean_shutdown_marker_names_the_processes_that_did_not_serve() {
         let mark = CleanShutdown {
             broker_epoch: Some(4),
-            unserved: vec![IncarnationId([0; 16]), IncarnationId([255; 16])],
+            unserved: vec![
+                IncarnationId(ids::Uuid::from_bytes([0; 16])),
+                IncarnationId(ids::Uuid::from_bytes([255; 16])),
+            ],
         };
         let text = write_clean_shutdown(&mark);
         let (first, second) = ("A".repeat(22), format!("{}w", "_".repeat(21)));

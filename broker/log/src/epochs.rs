@@ -2,7 +2,7 @@
 //!
 //! Epochs and start offsets both only grow. Must not: know who led.
 
-use crate::types::{LeaderEpoch, Offset};
+use ids::{LeaderEpoch, Offset};
 
 /// The first offset that was written in an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

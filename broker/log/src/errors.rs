@@ -5,7 +5,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::types::{CoordinatorEpoch, Offset, ProducerEpoch, ProducerId};
+use crate::types::{CoordinatorEpoch, ProducerEpoch};
+use ids::{Offset, ProducerId};
 
 /// The machine failed.
 #[derive(Debug, thiserror::Error)]

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use host::{Disk, Entropy, File, OpenHow};
 
 use crate::errors::LogFault;
-use crate::types::Offset;
+use ids::Offset;
 
 /// Largest of Kafka's small text files that is read: 100,000 partitions with long names stay below.
 const CHECKPOINT_BYTES_MAX: u64 = 64 * 1024 * 1024;

@@ -9,7 +9,7 @@ use host::{OpenHow, WallMs};
 use crate::checkpoint;
 use crate::files::{LogHost, PARTITION_METADATA, file_name, parse_file_name, read_text};
 use crate::segment::{FileSizes, Segment, find_end};
-use crate::types::{Offset, TopicId};
+use ids::{Offset, TopicId};
 
 /// What tells one copy of a log from another. What cannot be read is not known.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use host::{Disk, OpenHow};
 use crate::errors::LogFault;
 use crate::files::{file_name, remove_if_there};
 use crate::segment::Segment;
-use crate::types::Offset;
+use ids::Offset;
 
 /// Kafka does not look at such a file, and earlier versions of this program remove it at their start.
 pub(crate) const JOINT: &str = ".joint.tmp";

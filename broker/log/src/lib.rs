@@ -54,7 +54,4 @@ pub use log::{
 };
 pub use producers::{Entrant, Epochs, Guard, Guarded, InTransaction};
 pub use recovery::{OpenReport, Opening, TailCut};
-pub use types::{
-    CoordinatorEpoch, DirectoryId, IncarnationId, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicId,
-    TopicPartition,
-};
+pub use types::{CoordinatorEpoch, ProducerEpoch, TopicPartition};

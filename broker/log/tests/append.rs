@@ -6,9 +6,10 @@ mod support;
 
 use bytes::Bytes;
 use host::{OsDisk, WallMs};
+use ids::{LeaderEpoch, Offset};
 use partition_log::{
-    AppendError, AppendOutcome, AppendRefusal, FirstBatch, LeaderAppend, LeaderEpoch, Log, LogConfig,
-    LogFault, Offset, Origin, ReadError, SyncNeed, TimestampKind,
+    AppendError, AppendOutcome, AppendRefusal, FirstBatch, LeaderAppend, Log, LogConfig, LogFault, Origin,
+    ReadError, SyncNeed, TimestampKind,
 };
 use support::*;
 use wire::batch::TimestampType;

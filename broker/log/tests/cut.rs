@@ -5,9 +5,10 @@
 mod support;
 
 use host::{Disk, WallMs};
+use ids::{LeaderEpoch, Offset};
 use partition_log::{
-    AppendOutcome, CleanupPolicy, EpochEnd, FirstBatch, LeaderEpoch, LogConfig, Offset, Opening, ReadError,
-    RetentionRule, SyncNeed,
+    AppendOutcome, CleanupPolicy, EpochEnd, FirstBatch, LogConfig, Opening, ReadError, RetentionRule,
+    SyncNeed,
 };
 use support::*;
 

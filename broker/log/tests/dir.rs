@@ -7,8 +7,9 @@ mod support;
 use std::path::Path;
 
 use host::{Disk, OpenHow, OsDisk, SimDisk};
+use ids::Offset;
 use partition_log::{
-    CleanShutdown, DirOwner, Log, LogConfig, LogDir, LogDirError, LogHost, Offset, Opening, TopicPartition,
+    CleanShutdown, DirOwner, Log, LogConfig, LogDir, LogDirError, LogHost, Opening, TopicPartition,
 };
 use support::*;
 

@@ -5,7 +5,8 @@
 mod support;
 
 use host::{Disk, OpenHow, SyncFault};
-use partition_log::{AppendOutcome, EpochEnd, LeaderEpoch, Log, LogConfig, LogFault, Offset, SyncNeed};
+use ids::{LeaderEpoch, Offset};
+use partition_log::{AppendOutcome, EpochEnd, Log, LogConfig, LogFault, SyncNeed};
 use support::*;
 
 fn small() -> LogConfig {

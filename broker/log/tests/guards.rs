@@ -4,9 +4,10 @@
 
 mod support;
 
+use ids::{LeaderEpoch, ProducerId};
 use partition_log::{
     AppendError, AppendOutcome, AppendRefusal, Appended, Entrant, Epochs, Guard, Guarded, InTransaction,
-    LeaderAppend, LeaderEpoch, Log, LogConfig, Origin, ProducerEpoch, ProducerId,
+    LeaderAppend, Log, LogConfig, Origin, ProducerEpoch,
 };
 use support::*;
 use wire::batch::{BatchBuilder, Marker, ProducerState};

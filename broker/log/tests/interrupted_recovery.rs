@@ -6,7 +6,8 @@
 mod support;
 
 use host::{Disk, SimDisk};
-use partition_log::{AbortedTransaction, Log, LogConfig, Offset};
+use ids::Offset;
+use partition_log::{AbortedTransaction, Log, LogConfig};
 use support::*;
 
 const TRANSACTIONS: i64 = 14;

@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use host::{Disk, OpenHow, SimDisk};
-use partition_log::{CleanupPolicy, Log, LogConfig, Offset, OpenReport, Opening};
+use ids::Offset;
+use partition_log::{CleanupPolicy, Log, LogConfig, OpenReport, Opening};
 use support::*;
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;

@@ -5,7 +5,8 @@
 mod support;
 
 use host::{Disk, OpenHow, SimDisk};
-use partition_log::{AppendOutcome, AppendRefusal, Log, LogConfig, Offset, Opening};
+use ids::Offset;
+use partition_log::{AppendOutcome, AppendRefusal, Log, LogConfig, Opening};
 use support::*;
 
 /// What a client may have on the way at once.

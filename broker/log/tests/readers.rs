@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use host::{Disk, OsDisk, SyncFault};
-use partition_log::{FirstBatch, Log, LogConfig, LogFault, Offset, ReadError, ReadView};
+use ids::Offset;
+use partition_log::{FirstBatch, Log, LogConfig, LogFault, ReadError, ReadView};
 use support::*;
 use wire::batch::Batches;
 

@@ -9,9 +9,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use host::{Disk, OpenHow, SimDisk};
+use ids::{LeaderEpoch, Offset};
 use partition_log::{
-    AppendError, AppendOutcome, EpochHistory, EpochStart, LeaderEpoch, Log, LogConfig, LogFault, Offset,
-    OpenReport, Opening, TimestampedOffset,
+    AppendError, AppendOutcome, EpochHistory, EpochStart, Log, LogConfig, LogFault, OpenReport, Opening,
+    TimestampedOffset,
 };
 use proptest::prelude::*;
 use support::*;

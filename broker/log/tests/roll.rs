@@ -5,7 +5,8 @@
 mod support;
 
 use host::{Disk, WallMs};
-use partition_log::{LeaderAppend, LeaderEpoch, LogConfig, Offset, SyncNeed};
+use ids::{LeaderEpoch, Offset};
+use partition_log::{LeaderAppend, LogConfig, SyncNeed};
 use support::*;
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;

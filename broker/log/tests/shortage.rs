@@ -7,7 +7,8 @@
 mod short_disk;
 mod support;
 
-use partition_log::{AppendError, Log, LogConfig, Offset};
+use ids::Offset;
+use partition_log::{AppendError, Log, LogConfig};
 use short_disk::ShortDisk;
 use support::*;
 

@@ -6,7 +6,8 @@
 mod support;
 
 use host::{Disk, SimDisk, SyncFault};
-use partition_log::{Log, LogConfig, Offset};
+use ids::Offset;
+use partition_log::{Log, LogConfig};
 use support::*;
 
 fn small_segments() -> LogConfig {

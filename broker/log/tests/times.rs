@@ -4,7 +4,8 @@
 
 mod support;
 
-use partition_log::{Log, LogConfig, Offset};
+use ids::Offset;
+use partition_log::{Log, LogConfig};
 use support::*;
 use wire::batch::{Batch, BatchBuilder};
 use wire::codec::Codec;

@@ -5,7 +5,8 @@
 mod support;
 
 use host::Disk;
-use partition_log::{AbortedTransaction, Log, LogConfig, Offset, ProducerId};
+use ids::{Offset, ProducerId};
+use partition_log::{AbortedTransaction, Log, LogConfig};
 use support::*;
 
 fn aborted(log: &Log, from: i64, upto: i64) -> Vec<(i64, i64)> {
@@ -105,7 +106,7 @@ fn a_follower_learns_transactions_from_what_it_fetches() {
     let fetched = read_all(&leader.view(), Offset::ZERO);
     let (_disk, mut follower) = fresh(LogConfig::default());
     follower
-        .append_as_follower(&fetched, partition_log::LeaderEpoch(0), NOW)
+        .append_as_follower(&fetched, ids::LeaderEpoch(0), NOW)
         .unwrap();
 
     assert_eq!(follower.last_stable_below(Offset(3)), Offset(0));

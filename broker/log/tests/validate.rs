@@ -5,8 +5,9 @@
 mod support;
 
 use bytes::Bytes;
+use ids::Offset;
 use partition_log::{
-    AppendRefusal, CleanupPolicy, LogConfig, Offset, ProduceVersionLimits, RecordError, RecordFlaw,
+    AppendRefusal, CleanupPolicy, LogConfig, ProduceVersionLimits, RecordError, RecordFlaw,
     StoredCompression, TimestampKind, check_payload,
 };
 use support::*;

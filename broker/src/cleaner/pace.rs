@@ -6,7 +6,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::{Clock, Monotonic};
+use host::Clock;
+use ids::Moment;
 use metadata::config::CleanerSettings;
 use parking_lot::{Condvar, Mutex};
 use partition_log::Wanted;
@@ -26,7 +27,7 @@ struct State {
     settings: Option<CleanerSettings>,
     /// What was moved and is not paid for by time yet, as of `at`; below zero it is credit.
     owed_bytes: f64,
-    at: Monotonic,
+    at: Moment,
 }
 
 impl Pace {

@@ -6,8 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::time::Moment;
-use metadata::ids::PartitionId;
+use ids::{Moment, PartitionId};
 use partition_log::{CleaningStop, LogFault, TopicPartition};
 use tokio::sync::oneshot;
 use tracing::{error, info};

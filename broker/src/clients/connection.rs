@@ -14,7 +14,7 @@ use broker_core::login::Admission;
 use broker_core::pipeline::{Effect, Ending, Event, Kind, Limits, Overlap, Pipeline, RequestId};
 use bytes::Bytes;
 use futures::FutureExt;
-use host::Monotonic;
+use ids::Moment;
 use net::Nodes;
 use smallvec::{SmallVec, smallvec};
 use socket2::SockRef;
@@ -61,8 +61,8 @@ pub enum Ended {
 /// A request that was read and not started.
 struct Arrived {
     id: RequestId,
-    first_byte: Monotonic,
-    at: Monotonic,
+    first_byte: Moment,
+    at: Moment,
     /// Nothing when the bytes are no request: it ends the connection in its turn.
     request: Option<(RequestHeader, Reader)>,
     /// Kept until the answer is there, where decoding makes copies: their room is that of the frame.
@@ -99,8 +99,8 @@ struct Connection {
     /// Answers whose turn has come. They leave together when nothing more can be done without waiting.
     leaving: Vec<(RequestId, Response)>,
     /// When bytes were read last, and when the first of those that are in the inbox were.
-    read_at: Monotonic,
-    first_byte: Option<Monotonic>,
+    read_at: Moment,
+    first_byte: Option<Moment>,
     /// How much of its turn it has used.
     worked: Duration,
     idleness: Idleness,
@@ -110,7 +110,7 @@ struct Connection {
     answer_room: Option<Taken>,
     peer_is_done: bool,
     /// Until then nothing is read: the client was told to wait, and may not have listened.
-    muted_until: Option<Monotonic>,
+    muted_until: Option<Moment>,
 }
 
 enum Next {
@@ -223,7 +223,7 @@ impl Connection {
         }
     }
 
-    async fn take_turns(&mut self, began: Monotonic) {
+    async fn take_turns(&mut self, began: Moment) {
         self.worked += self.node.clock.now().since(began);
         if TURN <= self.worked {
             self.worked = Duration::ZERO;

@@ -5,7 +5,8 @@
 use std::pin::Pin;
 use std::time::Duration;
 
-use host::{Clock, Monotonic};
+use host::Clock;
+use ids::Moment;
 use tokio::time::{Sleep, sleep};
 
 /// The limit, and a timer that ends no later than it can be reached.
@@ -18,7 +19,7 @@ impl Idleness {
     }
 
     /// Ends when the limit has passed since this moment.
-    pub async fn too_long(&mut self, since: Monotonic, clock: &dyn Clock) {
+    pub async fn too_long(&mut self, since: Moment, clock: &dyn Clock) {
         let Some((limit, timer)) = &mut self.0 else {
             return std::future::pending().await;
         };

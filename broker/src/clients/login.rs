@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::login::{Framing, Heard, Login, Standing, Step, lifetime};
-use broker_core::time::Moment;
 use bytes::Bytes;
+use ids::Moment;
 use metadata::config::SaslMechanism;
 use metadata::principal::Principal;
 use sasl::{Exchange, LoggedIn, Refusal, Server};

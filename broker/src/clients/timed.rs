@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use broker_core::pipeline::RequestId;
-use host::{Clock, Monotonic};
+use host::Clock;
+use ids::Moment;
 
 use crate::handlers::answer::{Later, Step};
 use crate::quotas::Meter;
@@ -20,7 +21,7 @@ pub struct Report {
     /// What.
     pub step: Step,
     /// When its handler first had to wait for something, or ended.
-    pub waited: Monotonic,
+    pub waited: Moment,
 }
 
 /// A report that is still to come.
@@ -28,7 +29,7 @@ pub struct Timed {
     id: RequestId,
     step: Later<Step>,
     clock: Arc<dyn Clock>,
-    waited: Option<Monotonic>,
+    waited: Option<Moment>,
 }
 
 impl Timed {

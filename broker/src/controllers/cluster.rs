@@ -11,7 +11,6 @@ use millrace_proto::v1::metadata_client::MetadataClient;
 use tracing::{debug, info};
 
 use super::Controllers;
-use crate::seam;
 
 /// Between two questions.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -31,7 +30,7 @@ pub async fn ask(controllers: &Arc<Controllers>, clock: &dyn Clock) -> String {
             Err(why) => why,
         };
         debug!(%address, %why, "no answer");
-        let now = seam::moment(clock.now());
+        let now = clock.now();
         controllers.unanswered(&address, &why, now);
         tokio::time::sleep(PAUSE).await;
     }

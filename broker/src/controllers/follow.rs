@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use broker_core::follow::{Effect, Event, Fault, Follower, Lineage, Piece, Place, StreamId};
 use broker_core::lanes;
+use ids::{ControllerId, MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::dump::DumpHeader;
-use metadata::ids::{ControllerId, MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::record::Record;
 use millrace_proto::v1;

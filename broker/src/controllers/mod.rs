@@ -18,10 +18,9 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use broker_core::time::Moment;
 use host::Disk;
+use ids::{ControllerId, Moment};
 use metadata::config::ControllerAddress;
-use metadata::ids::ControllerId;
 use millrace_proto::v1;
 use net::{Nodes, Patience};
 use parking_lot::Mutex;

@@ -167,7 +167,7 @@ fn read(disk: &dyn Disk, path: &Path) -> Option<Followed> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use host::{OsDisk, replace_file};
-    use metadata::ids::{MetadataOffset, Term};
+    use ids::{MetadataOffset, Term};
 
     use super::*;
 

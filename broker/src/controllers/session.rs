@@ -11,8 +11,8 @@ use broker_core::lifecycle::{
     other_leaves,
 };
 use broker_core::log_reports;
+use ids::{BrokerEpoch, ControllerId, DirectoryId, IncarnationId, MetadataOffset};
 use metadata::feature::Need;
-use metadata::ids::{BrokerEpoch, ControllerId, DirectoryId, IncarnationId, MetadataOffset};
 use metadata::image::Image;
 use metadata::testimony::Testimony;
 use millrace_proto::v1::session_client::SessionClient;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::ids::{ControllerId, DirectoryId, MetadataOffset};
+use ids::{ControllerId, DirectoryId, MetadataOffset};
 use metadata::testimony::Testimony;
 
 /// What the node tells its session.

@@ -11,7 +11,7 @@ use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
 use super::codec;
-use crate::seam;
+use crate::convert;
 
 /// Records are sent off in batches of about this size, well below what a log takes.
 const BATCH_BYTES: usize = 256 << 10;
@@ -62,10 +62,10 @@ impl Batches {
                 };
                 let mut builder = BatchBuilder::new(self.codec).producer(producer).transactional();
                 append(&mut builder, self.wall_ms, &encode(records)?);
-                (built(builder), staging.guard.map(seam::guarded))
+                (built(builder), staging.guard.map(convert::guarded))
             }
             Entry::Marker(marker) => {
-                let (batch, part) = seam::marker_to_log(*marker, self.wall_ms);
+                let (batch, part) = convert::marker_to_log(*marker, self.wall_ms);
                 (batch, Some(part))
             }
         };

@@ -9,7 +9,7 @@ use std::sync::mpsc::Sender;
 use broker_core::coordinator::{Kind, Reply, Request, Shard, Unanswered};
 use broker_core::shard::{Outcome, WriteId};
 use broker_core::transaction::{Marked, Marking};
-use metadata::ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
+use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::image::Image;
 use tokio::sync::oneshot;
 

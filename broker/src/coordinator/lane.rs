@@ -10,10 +10,9 @@ use std::time::Duration;
 
 use broker_core::coordinator::{self, Effect, Kind, Post, Request, Unanswered};
 use broker_core::shard::{ReplyId, Stamp};
-use broker_core::time::Moment;
 use broker_core::{group, transaction};
+use ids::{LeaderEpoch, Moment, PartitionId};
 use metadata::config::NodeConfig;
-use metadata::ids::{LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use tokio::runtime::Handle;
 use tracing::{info, warn};
@@ -25,7 +24,6 @@ use super::settings;
 use super::slot::Slot;
 use crate::essential;
 use crate::metrics::BrokerMetrics;
-use crate::seam;
 use crate::storage::hosted::Hosted;
 
 /// Longest pause between two looks at the time.
@@ -102,7 +100,7 @@ impl Lane {
     }
 
     fn now(&self) -> Moment {
-        seam::moment(self.metrics.clock.now())
+        self.metrics.clock.now()
     }
 
     fn stamp(&self) -> Stamp {

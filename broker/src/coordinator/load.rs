@@ -10,15 +10,15 @@ use broker_core::coordinator::{self, Committed, Kind, Settings, Shard};
 use broker_core::fetch::Bound;
 use broker_core::transaction::Decision;
 use bytes::Bytes;
-use metadata::ids::{LeaderEpoch, ProducerId};
-use partition_log::{FirstBatch, LogFault, Offset, ReadError, ReadView};
+use ids::{LeaderEpoch, Offset, ProducerId};
+use partition_log::{FirstBatch, LogFault, ReadError, ReadView};
 use tokio::sync::Notify;
 use tracing::{debug, error, info, warn};
 use wire::batch::{Batch, Batches, Marker};
 
 use super::codec;
 use super::event::{Report, WayBack};
-use crate::seam;
+use crate::convert;
 use crate::storage::hosted::Hosted;
 
 /// What a compressed batch may unfold to. Only this coordinator and its like write here.
@@ -94,7 +94,7 @@ pub async fn run(hosted: Arc<Hosted>, plan: Plan, back: WayBack) {
 fn read(log: &ReadView, plan: Plan) -> Result<(Shard, Offset), Unreadable> {
     let mut shard = Shard::new(plan.kind, plan.settings);
     let bounds = log.bounds();
-    let end = seam::to_log(coordinator::load_end(seam::facts(bounds)));
+    let end = coordinator::load_end(convert::facts(bounds));
     let mut next = bounds.log_start;
     while next < end {
         let slice = log.read(next, end, plan.read_bytes, FirstBatch::Whole);
@@ -163,8 +163,8 @@ pub async fn committed_up_to(hosted: &Hosted, under: LeaderEpoch, end: Offset) -
     let woken = Arc::new(Notify::new());
     hosted.waits.add(Bound::Watermark, &woken, hosted.waits.looked());
     let reached = loop {
-        let watermark = seam::to_core(hosted.log.bounds().high_watermark);
-        let standing = coordinator::committed(&hosted.seen.load().view, under, watermark, seam::to_core(end));
+        let watermark = hosted.log.bounds().high_watermark;
+        let standing = coordinator::committed(&hosted.seen.load().view, under, watermark, end);
         match standing {
             Committed::Yes => break true,
             Committed::Never => break false,

@@ -25,8 +25,8 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
 use broker_core::coordinator::{Kind, Reply, Request, Unanswered};
+use ids::{BrokerId, PartitionId};
 use metadata::config::NodeConfig;
-use metadata::ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 use tokio::sync::oneshot;
 

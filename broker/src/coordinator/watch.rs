@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use broker_core::coordinator::{self, PostChange, Posts};
 use broker_core::transaction::Marking;
+use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::delta::Delta;
-use metadata::ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::image::Image;
 
 use super::event::{Event, Surroundings, WayBack};

@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 use metadata::image::{Broker, Image};
 use millrace_proto::v1;
 use tls::Peer;

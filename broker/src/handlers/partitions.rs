@@ -2,7 +2,7 @@
 //!
 //! Must not: differ by API; what does is in the handler.
 
-use metadata::ids::{BrokerId, PartitionIndex};
+use ids::{BrokerId, PartitionIndex};
 use metadata::image::{Image, Partition, Topic};
 use wire::ErrorCode;
 

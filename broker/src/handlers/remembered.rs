@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
+use ids::MetadataOffset;
 use metadata::access::Operation;
-use metadata::ids::MetadataOffset;
 use parking_lot::Mutex;
 use tls::Peer;
 

@@ -2,9 +2,9 @@
 //!
 //! Must not: know an API, or what its refusal looks like.
 
+use ids::BrokerId;
 use metadata::access::{Asker, Authorizer, CLUSTER_NAME, Operation, ResourceType};
 use metadata::config::{NodeId, Role};
-use metadata::ids::BrokerId;
 use observe::Denied;
 
 use super::call::Call;

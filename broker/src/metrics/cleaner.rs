@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::{Clock, Monotonic};
+use host::Clock;
+use ids::Moment;
 use observe::{Counter, Gathered, Metrics};
 use parking_lot::Mutex;
 use partition_log::Cleaned;
@@ -20,7 +21,7 @@ pub struct CleanerCounts {
 
 /// The last look at the logs, and the last cleaning.
 struct Last {
-    looked_at: Monotonic,
+    looked_at: Moment,
     dirtiest_ppm: u32,
     overdue_ms: u64,
     cleaned: Cleaned,
@@ -73,7 +74,7 @@ impl CleanerCounts {
 }
 
 impl Last {
-    fn show(&self, now: Monotonic, gathered: &mut Gathered) {
+    fn show(&self, now: Moment, gathered: &mut Gathered) {
         let rows = [
             (
                 "manager_time_since_last_run_ms",

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use host::Monotonic;
+use ids::Moment;
 
 /// Shorter stretches than this are not judged: the next look is told what the last one was.
 const STRETCH_MIN: Duration = Duration::from_secs(1);
@@ -37,14 +37,14 @@ impl Work {
 /// The idle share of some threads between two looks.
 #[derive(Debug)]
 pub struct IdleShare {
-    looked: Monotonic,
+    looked: Moment,
     busy: Duration,
     share: f64,
 }
 
 impl IdleShare {
     /// Nobody has worked yet.
-    pub fn new(now: Monotonic) -> IdleShare {
+    pub fn new(now: Moment) -> IdleShare {
         IdleShare {
             looked: now,
             busy: Duration::ZERO,
@@ -53,7 +53,7 @@ impl IdleShare {
     }
 
     /// From 0, all busy all the time, to 1, since the last look; `busy` is the time that `threads` spent at work so far.
-    pub fn look(&mut self, now: Monotonic, (threads, busy): (usize, Duration)) -> f64 {
+    pub fn look(&mut self, now: Moment, (threads, busy): (usize, Duration)) -> f64 {
         let stretch = now.since(self.looked);
         if STRETCH_MIN <= stretch && 0 < threads {
             let worked = busy.saturating_sub(self.busy).as_secs_f64();
@@ -70,8 +70,8 @@ impl IdleShare {
 mod tests {
     use super::*;
 
-    fn at(ms: u64) -> Monotonic {
-        Monotonic(ms * 1_000_000)
+    fn at(ms: u64) -> Moment {
+        Moment::from_nanos(ms * 1_000_000)
     }
 
     #[test]

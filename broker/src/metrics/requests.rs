@@ -11,7 +11,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use host::Monotonic;
+use ids::Moment;
 use observe::{Gathered, Metrics, Times, TimesGroup};
 use wire::{ApiKey, ApiVersion, ErrorCode, ErrorCounts};
 
@@ -39,15 +39,15 @@ pub struct Stages {
     /// In which version.
     pub version: ApiVersion,
     /// Its first bytes were read.
-    pub first_byte: Monotonic,
+    pub first_byte: Moment,
     /// Its frame was whole.
-    pub arrived: Monotonic,
+    pub arrived: Moment,
     /// Its handler was called.
-    pub started: Option<Monotonic>,
+    pub started: Option<Moment>,
     /// This broker had done its part.
-    pub left: Option<Monotonic>,
+    pub left: Option<Moment>,
     /// Its answer was there.
-    pub ended: Option<Monotonic>,
+    pub ended: Option<Moment>,
     /// Who asked, as far as its answer tells.
     pub asked_by: AskedBy,
     /// What the lanes did for it, where it is a Produce that is acknowledged.
@@ -56,7 +56,7 @@ pub struct Stages {
 
 impl Stages {
     /// A request whose frame is here.
-    pub fn arrived(api: ApiKey, version: ApiVersion, now: Monotonic) -> Stages {
+    pub fn arrived(api: ApiKey, version: ApiVersion, now: Moment) -> Stages {
         Stages {
             api,
             version,
@@ -77,7 +77,7 @@ impl Stages {
     }
 
     /// When its handler was called, had done its part, and ended.
-    fn handled(&self) -> (Monotonic, Monotonic, Monotonic) {
+    fn handled(&self) -> (Moment, Moment, Moment) {
         let started = self.started.unwrap_or(self.arrived);
         let ended = self.ended.unwrap_or(started);
         (started, self.left.unwrap_or(ended).min(ended), ended)
@@ -88,9 +88,9 @@ impl Stages {
 #[derive(Clone, Copy, Debug)]
 pub struct Sent<'a> {
     /// Its first byte was given to the socket.
-    pub began: Monotonic,
+    pub began: Moment,
     /// And its last one.
-    pub ended: Monotonic,
+    pub ended: Moment,
     /// The error codes in it.
     pub errors: &'a ErrorCounts,
     /// For how long the client is to wait after it.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use host::Monotonic;
+use ids::Moment;
 use observe::{Metrics, Times};
 
 /// Each is called after what is true at its end.
@@ -26,22 +26,22 @@ const SLOW_MS: [u64; 3] = [1, 10, 100];
 #[derive(Clone, Copy, Debug)]
 pub struct Appending {
     /// When its batches went to them.
-    pub from: Monotonic,
+    pub from: Moment,
     /// How long they were at these batches, all together.
     pub writing: Duration,
     /// When nothing was waited for any more.
-    pub decided: Monotonic,
+    pub decided: Moment,
 }
 
 /// When a Produce got where.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Passage {
-    pub first_byte: Monotonic,
-    pub whole: Monotonic,
-    pub started: Monotonic,
+    pub first_byte: Moment,
+    pub whole: Moment,
+    pub started: Moment,
     pub appending: Appending,
-    pub appended: Monotonic,
-    pub sent: Monotonic,
+    pub appended: Moment,
+    pub sent: Moment,
 }
 
 impl Passage {
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     fn passage([whole, started, from, appended, decided, sent]: [u64; 6], writing: u64) -> Passage {
-        let at = |ms: u64| Monotonic(ms * 1_000_000);
+        let at = |ms: u64| Moment::from_nanos(ms * 1_000_000);
         Passage {
             first_byte: at(0),
             whole: at(whole),

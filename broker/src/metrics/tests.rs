@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::{Clock, Monotonic, SimClock, WallMs};
-use metadata::ids::{BrokerEpoch, TopicId};
-use metadata::uuid::Uuid;
+use host::{Clock, SimClock, WallMs};
+use ids::{BrokerEpoch, Moment, TopicId, Uuid};
 use observe::{NotReady, Watched};
 use wire::messages::metadata::{MetadataResponse, MetadataResponseTopic};
 use wire::{ApiKey, ApiVersion, ErrorCode, ErrorCounts, Message, Writer};
@@ -26,8 +25,8 @@ fn value(metrics: &BrokerMetrics, series: &str) -> Option<f64> {
     line.parse().ok()
 }
 
-fn at(ms: u64) -> Monotonic {
-    Monotonic(ms * 1_000_000)
+fn at(ms: u64) -> Moment {
+    Moment::from_nanos(ms * 1_000_000)
 }
 
 #[test]
@@ -76,7 +75,7 @@ fn answer(codes: &[ErrorCode]) -> ErrorCounts {
     writer.finish().expect("it can be encoded").errors().clone()
 }
 
-fn sent(began: Monotonic, ended: Monotonic, errors: &ErrorCounts) -> Sent<'_> {
+fn sent(began: Moment, ended: Moment, errors: &ErrorCounts) -> Sent<'_> {
     Sent {
         began,
         ended,

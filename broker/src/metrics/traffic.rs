@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
-use metadata::ids::TopicId;
+use ids::TopicId;
 use observe::{Gathered, Metrics};
 use parking_lot::Mutex;
 

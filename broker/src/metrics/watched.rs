@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use broker_core::lifecycle::{Fencing, Phase};
 use broker_core::readiness::OutOfSync;
-use host::{Clock, Monotonic};
-use metadata::ids::BrokerId;
+use host::Clock;
+use ids::{BrokerId, Moment};
 use metadata::image::Image;
 use observe::{Metrics, NotReady, Watched};
 use parking_lot::Mutex;
@@ -75,7 +75,7 @@ struct Told {
     /// Whether clients can connect; a broker is unfenced a moment before.
     listens: bool,
     /// The last answer of a controller, and how long none may come before this broker counts as fenced.
-    answered: Option<(Monotonic, Duration)>,
+    answered: Option<(Moment, Duration)>,
     /// This broker, and the newest metadata. None is published before it has this process's registration, so what an earlier
     /// process was in sync with does not count.
     seen: Option<(BrokerId, Arc<Image>)>,
@@ -129,7 +129,7 @@ impl Health {
     }
 
     /// A controller answered; after `timeout` without another answer it will have fenced this broker.
-    pub fn answered(&self, now: Monotonic, timeout: Duration) {
+    pub fn answered(&self, now: Moment, timeout: Duration) {
         self.told.lock().answered = Some((now, timeout));
     }
 
@@ -148,7 +148,7 @@ impl Health {
         OutOfSync::of(&image, me)
     }
 
-    fn obstacle(&self, now: Monotonic) -> Option<String> {
+    fn obstacle(&self, now: Moment) -> Option<String> {
         let told = self.told.lock();
         if let Some(why) = &told.refused {
             return Some(format!("the controllers refuse the metadata: {why}"));

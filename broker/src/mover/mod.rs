@@ -7,8 +7,8 @@ pub mod assigning;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ids::PartitionId;
 use metadata::config::broker_value;
-use metadata::ids::PartitionId;
 use metadata::record::ConfigResource;
 use partition_log::{CopyProgress, LogCopy, LogFault};
 use tokio::sync::oneshot;

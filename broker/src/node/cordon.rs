@@ -1,7 +1,7 @@
 //! Which log directories of this broker get no new replicas (R3.83).
 
+use ids::DirectoryId;
 use metadata::config::cordoned_among;
-use metadata::ids::DirectoryId;
 use metadata::image::Image;
 use metadata::moves::CORDONED;
 use metadata::record::ConfigResource;

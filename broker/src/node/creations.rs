@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use broker_core::time::Moment;
+use ids::Moment;
 use parking_lot::Mutex;
 
 use crate::repeated::Repeated;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use broker_core::session::{
     Answered, Cache, Context, Listing, PartitionKey, Request, SessionId, SessionRefusal, TopicKey,
 };
-use broker_core::time::Moment;
+use ids::Moment;
 use metadata::image::Image;
 use parking_lot::Mutex;
 

@@ -2,8 +2,8 @@
 //!
 //! Must not: know what it asks.
 
+use ids::BrokerId;
 use metadata::config::{NodeId, Role};
-use metadata::ids::BrokerId;
 use net::Nodes;
 use tls::Peer;
 

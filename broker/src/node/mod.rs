@@ -18,10 +18,9 @@ use arc_swap::ArcSwap;
 use broker_core::lanes::{self, Stray};
 use broker_core::quota::Windows;
 use broker_core::throttle::Throttle;
-use broker_core::time::Moment;
 use host::{Clock, Entropy};
+use ids::{BrokerEpoch, BrokerId, MetadataOffset, Moment};
 use metadata::config::{BrokerSettings, NodeConfig};
-use metadata::ids::{BrokerEpoch, BrokerId, MetadataOffset};
 use metadata::image::Image;
 use metadata::moves;
 use metadata::record::Endpoint;
@@ -41,7 +40,6 @@ use crate::metrics::{BrokerMetrics, Health};
 use crate::net::admission::Counts;
 use crate::net::room::Room;
 use crate::quotas::Quotas;
-use crate::seam;
 use crate::storage::cleaning::Uncleanables;
 use crate::storage::dirs::{Dirs, Loading};
 use crate::storage::hosted::Partitions;
@@ -207,7 +205,7 @@ impl Node {
 
     /// The time on the core's clock.
     pub fn now(&self) -> Moment {
-        seam::moment(self.clock.now())
+        self.clock.now()
     }
 
     /// The cluster's id, empty while it is not known.
@@ -326,7 +324,7 @@ impl Node {
     /// Logs that the cluster does not give to this broker are renamed and kept (L-22).
     pub fn set_strays_aside(&self, image: &Image) {
         for partition in self.dirs.on_disk() {
-            let index = metadata::ids::PartitionIndex(partition.partition);
+            let index = ids::PartitionIndex(partition.partition);
             let Some(stray) = lanes::stray(image, &partition.topic, index, self.id) else {
                 continue;
             };

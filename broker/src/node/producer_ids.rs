@@ -6,16 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::producer_ids::{Block, Effect, NoneAtHand, ProducerIds};
-use broker_core::time::Moment;
 use host::Clock;
-use metadata::ids::{BrokerEpoch, BrokerId, ProducerId};
+use ids::{BrokerEpoch, BrokerId, Moment, ProducerId};
 use millrace_proto::v1;
 use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::controllers::Controllers;
 use crate::controllers::admin;
-use crate::seam;
 
 /// How long one question may take.
 const QUESTION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -57,7 +55,7 @@ impl ProducerIdShelf {
     }
 
     fn now(&self) -> Moment {
-        seam::moment(self.clock.now())
+        self.clock.now()
     }
 
     fn carry_out(self: &Arc<Self>, effect: Option<Effect>) {

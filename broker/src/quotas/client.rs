@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use broker_core::quota::Account;
+use ids::MetadataOffset;
 use metadata::access::{EntityName, QuotaEntity, QuotaKey, Rate};
-use metadata::ids::MetadataOffset;
 use metadata::image::Image;
 use wire::ApiKey;
 

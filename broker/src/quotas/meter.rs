@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use broker_core::quota::{Account, PerSecond};
-use broker_core::time::Moment;
+use ids::Moment;
 use parking_lot::Mutex;
 
 use super::Quotas;

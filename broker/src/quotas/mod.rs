@@ -14,15 +14,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_core::quota::{Account, PerSecond, Windows};
-use broker_core::time::Moment;
 use host::Clock;
+use ids::Moment;
 use metadata::access::{QuotaEntity, QuotaKey, Rate};
 use parking_lot::Mutex;
 
 pub use self::arrivals::AcceptRates;
 pub use self::client::{ClientQuotas, is_free};
 pub use self::meter::Meter;
-use crate::seam;
 
 /// How many accounts there are before it is looked for those that nobody needs any more. Clients may make up names.
 const ACCOUNTS_KEPT: usize = 1024;
@@ -83,7 +82,7 @@ impl Quotas {
     }
 
     fn now(&self) -> Moment {
-        seam::moment(self.clock.now())
+        self.clock.now()
     }
 
     /// The account of somebody, opened where there is none.

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use host::{SimClock, WallMs};
+use ids::MetadataOffset;
 use metadata::access::EntityName::{self, Default as Everybody, Named};
-use metadata::ids::MetadataOffset;
 use metadata::image::Image;
 
 use super::*;

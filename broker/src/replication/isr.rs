@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use broker_core::proposals::Proposals;
 use broker_core::replica::{IsrAnswer, IsrRefusal, PartitionState, Proposal};
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId};
-use metadata::uuid::Uuid;
+use ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId, Uuid};
 use millrace_proto::v1::{self, RefusalKind};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tracing::{debug, warn};

@@ -13,12 +13,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::fetcher::{Answer, Effect, Failure, Fetcher, Next, Outcome, Plan, RequestId};
-use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart, Offset};
+use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex};
+use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use partition_log::TopicPartition;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
@@ -32,7 +32,6 @@ use super::request;
 use crate::few::Few;
 use crate::node::Node;
 use crate::pause;
-use crate::seam;
 use crate::storage::event::Event;
 use crate::storage::follower::{FetchedPart, Work};
 
@@ -292,7 +291,7 @@ impl Leader {
             return;
         }
         for topic in response.responses {
-            let id = seam::topic_from_wire(topic.topic_id);
+            let id = ids::TopicId(topic.topic_id);
             for data in topic.partitions {
                 let partition = PartitionId {
                     topic: id,
@@ -334,12 +333,9 @@ impl Leader {
 
     fn own_epoch_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEnd> {
         let hosted = self.node.partitions.get(partition)?;
-        match hosted.log.end_offset_for_epoch(seam::epoch_to_log(epoch)) {
+        match hosted.log.end_offset_for_epoch(epoch) {
             partition_log::EpochEnd::Undefined => None,
-            partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd {
-                epoch: seam::epoch_to_core(epoch),
-                end: seam::to_core(end),
-            }),
+            partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd { epoch, end }),
         }
     }
 

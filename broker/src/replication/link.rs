@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use broker_core::fetcher::Told;
 use futures::FutureExt;
-use host::{Clock, Monotonic};
-use metadata::ids::BrokerId;
+use host::Clock;
+use ids::{BrokerId, Moment};
 use metadata::image::Image;
 use net::Nodes;
 use sasl::Login;
@@ -64,7 +64,7 @@ pub struct Link {
     address: Address,
     next: i32,
     /// When another one is to take its place, because the login over it ends soon.
-    renewed_at: Option<Monotonic>,
+    renewed_at: Option<Moment>,
     /// What its peer was told to fetch over it.
     pub told: Told,
 }
@@ -139,7 +139,7 @@ impl Link {
     }
 
     /// Whether it still leads to this address, and the login over it does not end soon: no fetch may meet its end.
-    pub fn is_good_for(&self, address: &Address, now: Monotonic) -> bool {
+    pub fn is_good_for(&self, address: &Address, now: Moment) -> bool {
         self.address == *address && self.renewed_at.is_none_or(|renewed_at| now < renewed_at)
     }
 

@@ -4,7 +4,7 @@
 
 use broker_core::fetcher::LocalLog;
 use broker_core::offsets::HighWatermark;
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
+use ids::{BrokerId, LeaderEpoch, PartitionId};
 use partition_log::TopicPartition;
 
 /// What a lane wants of the fetchers.

@@ -5,9 +5,8 @@
 use std::collections::BTreeMap;
 
 use broker_core::fetcher::{Failure, Saying};
-use broker_core::offsets::Offset;
 use broker_core::session::SessionId;
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, TopicId};
+use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, TopicId};
 use partition_log::TopicPartition;
 use wire::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic, ReplicaState,
@@ -18,7 +17,6 @@ use wire::messages::list_offsets::{
 use wire::{ApiVersion, ErrorCode};
 
 use crate::node::Node;
-use crate::seam;
 
 /// Fetch with topic ids, replica state and the follower's directory (F-28).
 pub const FETCH_VERSION: ApiVersion = ApiVersion(18);
@@ -38,7 +36,7 @@ pub fn fetch(node: &Node, saying: &Saying) -> FetchRequest {
     for (partition, fetch) in &saying.fetches {
         let place = *places.entry(partition.topic).or_insert_with(|| {
             topics.push(FetchTopic {
-                topic_id: seam::topic_to_wire(partition.topic),
+                topic_id: partition.topic.0,
                 ..Default::default()
             });
             topics.len() - 1
@@ -75,8 +73,8 @@ fn forgotten(partitions: &[PartitionId]) -> Vec<ForgottenTopic> {
     for partition in partitions {
         topics.entry(partition.topic).or_default().push(partition.index.0);
     }
-    let topic = |(id, partitions)| ForgottenTopic {
-        topic_id: seam::topic_to_wire(id),
+    let topic = |(id, partitions): (TopicId, _)| ForgottenTopic {
+        topic_id: id.0,
         partitions,
         ..Default::default()
     };

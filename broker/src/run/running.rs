@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::lifecycle::{Cause, CleanStop};
-use host::{Ending, Monotonic};
-use metadata::ids::IncarnationId;
+use host::Ending;
+use ids::{IncarnationId, Moment};
 use net::Bound;
 use observe::Signals;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
@@ -49,7 +49,7 @@ pub struct Running {
     told: UnboundedSender<Told>,
     stopping: watch::Sender<bool>,
     /// When the process was asked to stop.
-    asked_at: Option<Monotonic>,
+    asked_at: Option<Moment>,
     /// What writes checkpoints from time to time.
     housekeeping: Vec<JoinHandle<()>>,
 }

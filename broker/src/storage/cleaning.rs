@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use metadata::ids::PartitionId;
+use ids::PartitionId;
 use parking_lot::Mutex;
 use partition_log::{
     Cleaned, CleanerLimits, Cleaning, CleaningStop, Dirt, LogFault, Replaced, Replacement, Wanted,

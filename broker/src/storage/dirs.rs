@@ -20,9 +20,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 
 use broker_core::names::Names;
-use broker_core::time::Moment;
 use host::Clock;
-use metadata::ids::{DirectoryId, PartitionId};
+use ids::{DirectoryId, Moment, PartitionId};
 use parking_lot::Mutex;
 use partition_log::{DirOwner, LogDir, LogDirError, LogFault, LogHost, TopicPartition};
 use tokio::sync::Notify;
@@ -36,7 +35,6 @@ use self::marks::Cuts;
 pub use self::marks::Marks;
 use self::room::Room;
 use super::recovery::RecoveryProgress;
-use crate::seam;
 
 struct Dir {
     log_dir: Mutex<LogDir>,
@@ -105,7 +103,7 @@ impl Dirs {
                 copies.push((index, copy));
             }
             dirs.push(Dir {
-                id: seam::directory_to_image(log_dir.id()),
+                id: log_dir.id(),
                 path: path.clone(),
                 was_clean: log_dir.clean_shutdown().is_some(),
                 log_dir: Mutex::new(log_dir),
@@ -221,7 +219,7 @@ impl Dirs {
 
     /// The time on the core's clock.
     pub fn now(&self) -> Moment {
-        seam::moment(self.clock.now())
+        self.clock.now()
     }
 
     /// A directory does not work any more.

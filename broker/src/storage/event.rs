@@ -10,7 +10,7 @@ use broker_core::lanes::Action;
 use broker_core::offsets::LogStart;
 use broker_core::produce::{Acks, WaitOutcome, WaiterId};
 use broker_core::replica::{DeletionRefusal, FollowerFetch, IsrAnswer};
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
+use ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use parking_lot::Mutex;
 use partition_log::{ActiveProducer, Entrant, Guarded, InTransaction, LogFault, Origin, Synced};

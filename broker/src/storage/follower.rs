@@ -3,9 +3,9 @@
 //! Must not: decide; [`broker_core::fetcher`] does.
 
 use broker_core::fetcher::Outcome;
-use broker_core::offsets::{HighWatermark, LogStart, Offset};
+use broker_core::offsets::{HighWatermark, LogStart};
 use bytes::Bytes;
-use metadata::ids::{LeaderEpoch, PartitionId};
+use ids::{LeaderEpoch, Offset, PartitionId};
 use tokio::sync::oneshot;
 
 /// What the lane is to do with its log.

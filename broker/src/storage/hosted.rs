@@ -11,7 +11,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use broker_core::fetch::Followers;
 use broker_core::replica::{Assignment, Replica, Serving, View};
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
+use ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::{LogReach, LogReport, Partition};
 use parking_lot::{Mutex, RwLock};
 use partition_log::{ReadView, TopicPartition};
@@ -61,8 +61,8 @@ impl Hosted {
         // The epoch first: once it is seen, the fetcher has stopped, and the log stays as it is.
         let view = &self.seen.load().view;
         let bounds = self.log.bounds();
-        let last = partition_log::Offset(bounds.log_end.0 - 1);
-        let last_epoch = self.log.epochs().epoch_at(last).map(crate::seam::epoch_to_core);
+        let last = ids::Offset(bounds.log_end.0 - 1);
+        let last_epoch = self.log.epochs().epoch_at(last);
         let leads = matches!(view.serving, Serving::Leader { .. });
         let committed_end = match i64::try_from(self.lag.load(Ordering::Relaxed)) {
             Ok(lag @ 1..) if !leads => bounds.log_end.0.saturating_add(lag),

@@ -11,9 +11,7 @@ use std::time::Duration;
 
 use broker_core::lanes::Action;
 use broker_core::replica::Assignment;
-use broker_core::time::Moment;
-use host::Monotonic;
-use metadata::ids::PartitionId;
+use ids::{Moment, PartitionId};
 use metadata::image::Image;
 use parking_lot::Mutex;
 use wire::batch::Batch;
@@ -57,7 +55,7 @@ pub fn start(count: usize, shared: &Arc<Shared>) -> std::io::Result<Vec<LaneHand
                 waits: HashMap::new(),
                 unsynced: Vec::new(),
                 next_tick: Moment::START,
-                calm_from: Monotonic::default(),
+                calm_from: Moment::default(),
             }));
             let visited: Arc<Mutex<dyn Visited>> = lane.clone();
             handle.leads_to(Arc::downgrade(&visited));
@@ -97,7 +95,7 @@ struct Lane {
     /// When the partitions look at the time again.
     next_tick: Moment,
     /// From when on threads of the network may write here.
-    calm_from: Monotonic,
+    calm_from: Moment,
 }
 
 /// Whether a lane goes on.
@@ -141,7 +139,7 @@ impl Lane {
         Life::GoesOn
     }
 
-    fn worked_since(&mut self, began: Monotonic) {
+    fn worked_since(&mut self, began: Moment) {
         let now = self.shared.clock.now();
         let worked = now.since(began);
         self.shared.metrics.lanes.worked(worked);

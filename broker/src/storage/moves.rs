@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use metadata::ids::PartitionId;
+use ids::PartitionId;
 use parking_lot::Mutex;
 use partition_log::{CopyProgress, LogCopy, LogFault, PartitionDir};
 use tokio::sync::{Notify, oneshot};

@@ -22,7 +22,7 @@ use broker_core::fetcher::LocalLog;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::produce::Acks;
 use broker_core::replica::{Effect, Replica, Role};
-use broker_core::time::Moment;
+use ids::Moment;
 use partition_log::{Appended, Log, LogFault, ReadError};
 use tracing::{error, info};
 
@@ -34,7 +34,6 @@ use super::shared::Shared;
 use super::ticket::Ticket;
 use super::told::Waits;
 use crate::replication::FetchOrder;
-use crate::seam;
 
 /// An append that is answered after a sync.
 struct Unanswered {
@@ -49,7 +48,7 @@ pub struct Owned {
     log: Log,
     dir: DirIndex,
     /// No recovery point above this one is written down, or on its way there.
-    noted: partition_log::Offset,
+    noted: ids::Offset,
     hosted: Arc<Hosted>,
     unanswered: VecDeque<Unanswered>,
     last_used: Moment,
@@ -63,9 +62,9 @@ pub struct Owned {
     /// When a sync is tried again for which something had run out.
     sync_again: Option<Moment>,
     /// Up to here it was handed over to be synced when it fell idle.
-    put_away_at: partition_log::Offset,
+    put_away_at: ids::Offset,
     /// Where the oldest open transaction began when last looked at.
-    oldest_open: Option<partition_log::Offset>,
+    oldest_open: Option<ids::Offset>,
 }
 
 impl Owned {
@@ -86,15 +85,15 @@ impl Owned {
     fn local_log(&self) -> LocalLog {
         let bounds = self.log.bounds();
         LocalLog {
-            start: LogStart(seam::to_core(bounds.log_start)),
-            end: LogEnd(seam::to_core(bounds.log_end)),
-            last_epoch: self.log.latest_epoch().map(seam::epoch_to_core),
+            start: LogStart(bounds.log_start),
+            end: LogEnd(bounds.log_end),
+            last_epoch: self.log.latest_epoch(),
         }
     }
 
     fn watermark(&self) -> HighWatermark {
         match self.replica.role() {
-            Role::Offline(_) => HighWatermark(seam::to_core(self.log.bounds().high_watermark)),
+            Role::Offline(_) => HighWatermark(self.log.bounds().high_watermark),
             Role::Leading(leading) => leading.log().watermark,
             Role::Following(following) => following.log().watermark,
         }
@@ -105,7 +104,7 @@ impl Owned {
             match effect {
                 Effect::EpochStarted { leader_epoch, at } => {
                     info!(partition = %self.hosted.name, %leader_epoch, log_end = at.0.0, "leading");
-                    self.log.begin_epoch(seam::epoch_to_log(leader_epoch));
+                    self.log.begin_epoch(leader_epoch);
                 }
                 Effect::StartFetching {
                     leader, leader_epoch, ..
@@ -130,7 +129,7 @@ impl Owned {
                     self.hosted.waits.wake(Wake::WatermarkMoved);
                 }
                 Effect::LogStartMoved { to } => {
-                    if let Err(error) = self.log.raise_log_start(seam::to_log(to.0)) {
+                    if let Err(error) = self.log.raise_log_start(to.0) {
                         self.log_start_stays(shared, waits, &error);
                     }
                 }
@@ -179,7 +178,7 @@ impl Owned {
     }
 
     fn publish_watermark(&mut self, to: HighWatermark) {
-        let watermark = seam::to_log(to.0);
+        let watermark = to.0;
         let last_stable = self.log.last_stable_below(watermark);
         self.log.publish(watermark, last_stable);
     }

@@ -10,10 +10,9 @@ use std::time::Duration;
 
 use broker_core::produce::WaiterId;
 use broker_core::replica::{MinInSync, Proposal};
-use broker_core::time::Moment;
 use host::{Clock, WallMs};
+use ids::{BrokerId, Moment, PartitionId, TopicId};
 use metadata::config::{Layer, Layers, NodeConfig, TopicSettings, broker_value};
-use metadata::ids::{BrokerId, PartitionId, TopicId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 use partition_log::LogConfig;
@@ -26,7 +25,6 @@ use super::settings;
 use super::sync::SyncThreads;
 use crate::metrics::BrokerMetrics;
 use crate::replication::FetchOrder;
-use crate::seam;
 
 /// Files that are to be removed after a while.
 #[derive(Debug)]
@@ -70,7 +68,7 @@ pub struct Shared {
 impl Shared {
     /// The time on the core's clock.
     pub fn now(&self) -> Moment {
-        seam::moment(self.clock.now())
+        self.clock.now()
     }
 
     /// The time that is written down.

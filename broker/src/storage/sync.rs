@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender};
 
-use metadata::ids::PartitionId;
+use ids::PartitionId;
 use partition_log::{LogFault, SyncJob, Synced, Writeback};
 
 use super::dirs::DirIndex;

@@ -10,18 +10,17 @@ use std::time::Duration;
 use broker_core::fetcher::{LocalLog, Outcome};
 use broker_core::lanes::Action;
 use broker_core::lifecycle::CleanStop;
-use broker_core::offsets::{HighWatermark, LogStart, Offset};
+use broker_core::offsets::{HighWatermark, LogStart};
 use broker_core::replica::{Assignment, MinInSync, Serving};
 use bytes::Bytes;
 use host::{Disk, SeededEntropy, SimClock, SimDisk, WallMs};
-use metadata::config::{NodeConfig, NodeId, Role};
-use metadata::ids::{
-    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionId,
-    PartitionIndex, TopicId,
+use ids::{
+    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, Offset, PartitionEpoch, PartitionId,
+    PartitionIndex, TopicId, Uuid,
 };
+use metadata::config::{NodeConfig, NodeId, Role};
 use metadata::image::{Image, Partition, Topic};
 use metadata::record::{ConfigResource, LeaderRecovery};
-use metadata::uuid::Uuid;
 use partition_log::{DirOwner, Log, LogConfig, LogHost, TopicPartition};
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::sync::oneshot;

@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use broker_core::produce::{ProduceRefusal, WaitOutcome, WaiterId};
-use metadata::ids::PartitionId;
+use ids::{Offset, PartitionId};
 use parking_lot::Mutex;
-use partition_log::{AppendError, Appended, Offset};
+use partition_log::{AppendError, Appended};
 use tokio::sync::Notify;
 
 /// What became of one partition's batch.

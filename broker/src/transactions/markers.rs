@@ -10,18 +10,18 @@ use broker_core::group;
 use broker_core::produce::Acks;
 use broker_core::transaction::{self, Marked, Marker, Marking, TopicPartition, TransactionalId};
 use futures::future::join_all;
-use metadata::ids::{BrokerId, PartitionId, PartitionIndex};
+use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::Image;
 use partition_log::Origin;
 use tracing::warn;
 use wire::ErrorCode;
 
 use super::questions::{Codes, Markers};
+use crate::convert;
 use crate::coordinator::WayBack;
 use crate::errors;
 use crate::node::Node;
 use crate::replication::link::Address;
-use crate::seam;
 use crate::storage::event::{Event, Wish};
 use crate::storage::ticket::{PartState, Ticket};
 
@@ -105,7 +105,7 @@ async fn write_one(node: &Node, image: &Image, marker: Marker, (topic, index): &
     if topic.as_str() == OFFSETS {
         return through_groups(node, hosted.id, marker).await;
     }
-    let (batch, part) = seam::marker_to_log(marker, node.clock.wall().0);
+    let (batch, part) = convert::marker_to_log(marker, node.clock.wall().0);
     let ticket = Arc::new(Ticket::new(vec![hosted.id]));
     hosted.lane.send(Event::Append {
         partition: hosted.id,

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::Clock;
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 use net::Nodes;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;

@@ -15,7 +15,7 @@ use wire::messages::write_txn_markers::{
 };
 use wire::{ApiKey, ErrorCode, Request};
 
-use crate::seam;
+use crate::convert;
 
 /// The codes of an answer. A partition that is missing was not answered for.
 pub type Codes = HashMap<TopicPartition, ErrorCode>;
@@ -51,7 +51,10 @@ impl Question for Verification {
             producer_id: add.producer.id.0,
             producer_epoch: add.producer.epoch,
             verify_only: add.adding == Adding::VerifiesOnly,
-            topics: seam::by_topic(&add.partitions).into_iter().map(topic).collect(),
+            topics: convert::by_topic(&add.partitions)
+                .into_iter()
+                .map(topic)
+                .collect(),
         };
         AddPartitionsToTxnRequest {
             transactions: all.iter().map(transaction).collect(),
@@ -102,7 +105,7 @@ impl Question for Markers {
             producer_id: marker.producer.id.0,
             producer_epoch: marker.producer.epoch,
             transaction_result: marker.decision == Decision::Commit,
-            topics: seam::by_topic(partitions).into_iter().map(topic).collect(),
+            topics: convert::by_topic(partitions).into_iter().map(topic).collect(),
             coordinator_epoch: marker.coordinator_epoch.0,
             transaction_version: marker.version.level(),
         };

@@ -10,19 +10,20 @@ use broker_core::coordinator::{self, Kind};
 use broker_core::transaction::{
     Add, Adding, Answer, Producer, Request, TopicPartition, TransactionalId, Version,
 };
+use ids::ProducerId;
 use metadata::config::{Value, broker_value};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use partition_log::{Entrant, Guard, Guarded, ProducerEpoch, ProducerId};
+use partition_log::{Entrant, Guard, Guarded, ProducerEpoch};
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 
 use super::peers::NoAnswer;
 use super::questions::{Codes, Verification};
+use crate::convert;
 use crate::errors;
 use crate::node::Node;
 use crate::replication::link::Address;
-use crate::seam;
 use crate::storage::event::Event;
 use crate::storage::hosted::Hosted;
 
@@ -109,7 +110,7 @@ fn guard(hosted: &Hosted, writer: Writer<'_>, sequence: i32) -> oneshot::Receive
         producer: ProducerId(writer.producer.id.0),
         epoch: ProducerEpoch(writer.producer.epoch),
         sequence,
-        epochs: seam::epochs(writer.version),
+        epochs: convert::epochs(writer.version),
     };
     hosted.lane.send(Event::Guard(hosted.id, entrant, reply));
     answered

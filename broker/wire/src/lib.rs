@@ -36,7 +36,6 @@ pub mod internal;
 mod message;
 mod reader;
 mod records;
-mod uuid;
 mod varint;
 mod writer;
 
@@ -69,8 +68,8 @@ pub use api::{ApiKey, ApiVersion, CorrelationId};
 pub use error::ErrorCode;
 pub use error_counts::ErrorCounts;
 pub use header::{RequestHeader, ResponseHeader};
+use ids::Uuid;
 pub use message::{Message, Request};
 pub use reader::{DecodeError, DecodeReason, Reader};
 pub use records::{Encoded, Part, Records};
-pub use uuid::Uuid;
 pub use writer::{EncodeError, Writer};

@@ -5,8 +5,8 @@ use bytes::Bytes;
 use crate::api::{ApiKey, ApiVersion};
 use crate::error::ErrorCode;
 use crate::records::Records;
-use crate::uuid::Uuid;
 use crate::varint::{self, BadVarint};
+use ids::Uuid;
 
 /// The longest string that Kafka accepts, in bytes.
 const STRING_SIZE_MAX: usize = i16::MAX as usize;
@@ -201,7 +201,7 @@ impl Reader {
     }
 
     pub(crate) fn uuid(&mut self, field: &'static str) -> Result<Uuid, DecodeError> {
-        self.array_of(field).map(Uuid)
+        self.array_of(field).map(Uuid::from_bytes)
     }
 
     pub(crate) fn error_code(&mut self, field: &'static str) -> Result<ErrorCode, DecodeError> {

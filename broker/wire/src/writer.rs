@@ -7,8 +7,8 @@ use crate::api::{ApiKey, ApiVersion};
 use crate::error::ErrorCode;
 use crate::error_counts::ErrorCounts;
 use crate::records::{Encoded, Part, Records};
-use crate::uuid::Uuid;
 use crate::varint;
+use ids::Uuid;
 
 /// Records up to this size are copied next to the bytes around them: a separate part costs more than the copy.
 const RECORDS_COPIED_MAX: usize = 1024;
@@ -178,7 +178,7 @@ impl Writer {
     }
 
     pub(crate) fn uuid(&mut self, value: &Uuid) {
-        self.bytes.put_slice(&value.0);
+        self.bytes.put_slice(&value.to_bytes());
     }
 
     pub(crate) fn error_code(&mut self, value: ErrorCode) {

@@ -1,7 +1,7 @@
 //! What a decision is, and what it may see. Deciding only reads: twice on one state gives the same.
 
+use ids::{BrokerEpoch, BrokerId, Moment};
 use metadata::access::{Asker, CLUSTER_NAME, Operation, ResourceType};
-use metadata::ids::{BrokerEpoch, BrokerId};
 use metadata::image::{Broker, Image};
 use metadata::record::Record;
 
@@ -10,7 +10,6 @@ use crate::mutations::{Allowance, Budget};
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::settings::Settings;
-use crate::time::Moment;
 
 /// What every decision may depend on, besides the command. Only those about brokers are also shown who was heard when.
 #[derive(Clone, Copy, Debug)]

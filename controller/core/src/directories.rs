@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::ids::{BrokerId, DirectoryId};
+use ids::{BrokerId, DirectoryId};
 use metadata::image::Image;
 
 /// The directories that one decision gives to new replicas: the image is counted once for each broker, and what was

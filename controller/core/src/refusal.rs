@@ -3,12 +3,12 @@
 //!
 //! Must not name Kafka's error codes: a broker chooses them.
 
-use metadata::access::Operation;
-use metadata::feature::{Need, shown};
-use metadata::ids::{
+use ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionId,
     PartitionIndex, TopicId,
 };
+use metadata::access::Operation;
+use metadata::feature::{Need, shown};
 use metadata::image::Image;
 
 /// A partition as people know it: the name of its topic, and its number.

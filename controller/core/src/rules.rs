@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use ids::{BrokerId, TopicId};
 use metadata::config::{Layers, TopicSettings};
 use metadata::feature::{self, ELIGIBLE_LEADER_REPLICAS};
-use metadata::ids::{BrokerId, TopicId};
 use metadata::image::{Image, Topic};
 use metadata::record::ConfigResource;
 

@@ -5,8 +5,8 @@ use std::io;
 use std::path::Path;
 
 use host::{Disk, OpenHow};
+use ids::MetadataOffset;
 use metadata::batch::MetadataBatch;
-use metadata::ids::MetadataOffset;
 use metadata::image::Image;
 use millrace_proto::Message;
 use millrace_proto::v1::FollowEvent;

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use controller_core::liveness::FenceCause;
-use host::{Clock, Monotonic};
+use host::Clock;
+use ids::Moment;
 use metadata::delta::Delta;
 use observe::{Counter, Denials, Metrics, Times, TurnedAway};
 
@@ -123,7 +124,7 @@ impl ControllerMetrics {
             commit_ms: Recent::default(),
             turned_away: Arc::new(TurnedAway::new(&metrics, Arc::clone(&clock))),
             denials: Arc::new(Denials::new(&metrics, Arc::clone(&clock))),
-            applied_at: AtomicU64::new(clock.now().0),
+            applied_at: AtomicU64::new(clock.now().as_nanos()),
             clock,
             metrics,
         })
@@ -151,11 +152,12 @@ impl ControllerMetrics {
 
     /// The log moves on.
     pub fn progressed(&self) {
-        self.applied_at.store(self.clock.now().0, Ordering::Relaxed);
+        self.applied_at
+            .store(self.clock.now().as_nanos(), Ordering::Relaxed);
     }
 
     /// When it last did.
-    pub fn applied_at(&self) -> Monotonic {
-        Monotonic(self.applied_at.load(Ordering::Relaxed))
+    pub fn applied_at(&self) -> Moment {
+        Moment::from_nanos(self.applied_at.load(Ordering::Relaxed))
     }
 }

@@ -1,7 +1,7 @@
 //! What Kafka shows of its quorum as `raft-metrics` and `raft-channel-metrics`. Offsets are metadata offsets.
 
+use ids::ControllerId;
 use metadata::batch::MetadataBatch;
-use metadata::ids::ControllerId;
 use metadata::image::Image;
 use observe::{Gathered, Metrics};
 

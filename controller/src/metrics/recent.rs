@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use host::Monotonic;
+use ids::Moment;
 use parking_lot::Mutex;
 
 const WINDOW: Duration = Duration::from_secs(30);
@@ -32,14 +32,17 @@ pub struct Lately {
 }
 
 /// The window that runs, and for how long.
-fn place(now: Monotonic) -> (u64, Duration) {
+fn place(now: Moment) -> (u64, Duration) {
     let length = WINDOW.as_nanos() as u64;
-    (now.0 / length, Duration::from_nanos(now.0 % length))
+    (
+        now.as_nanos() / length,
+        Duration::from_nanos(now.as_nanos() % length),
+    )
 }
 
 impl Recent {
     /// Notes an amount.
-    pub fn note(&self, now: Monotonic, amount: f64) {
+    pub fn note(&self, now: Moment, amount: f64) {
         let (number, _) = place(now);
         let window = &mut self.0.lock()[(number % 2) as usize];
         if window.number != number {
@@ -54,7 +57,7 @@ impl Recent {
     }
 
     /// How it was lately.
-    pub fn look(&self, now: Monotonic) -> Lately {
+    pub fn look(&self, now: Moment) -> Lately {
         let (number, running) = place(now);
         let (mut count, mut sum, mut most) = (0, 0.0, 0.0);
         for window in self.0.lock().iter().filter(|window| number <= window.number + 1) {
@@ -76,7 +79,7 @@ mod tests {
 
     #[test]
     fn what_is_older_than_two_windows_does_not_count() {
-        let at = |seconds: u64| Monotonic(seconds * 1_000_000_000);
+        let at = |seconds: u64| Moment::from_nanos(seconds * 1_000_000_000);
         let recent = Recent::default();
         for (second, amount) in [(5, 1_000.0), (35, 60.0), (65, 20.0)] {
             recent.note(at(second), amount);

@@ -5,12 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{SimClock, WallMs};
+use ids::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionIndex, Term, TopicId, Uuid};
 use metadata::delta::Delta;
-use metadata::ids::Term;
-use metadata::ids::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionIndex, TopicId};
 use metadata::image::{Image, Partition, Topic};
 use metadata::record::LeaderRecovery;
-use metadata::uuid::Uuid;
 use observe::{NotReady, Watched};
 use tokio::sync::watch;
 

@@ -8,7 +8,7 @@ use std::error::Error as _;
 use std::io;
 use std::sync::Arc;
 
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use millrace_proto::v1;
 use net::{Nodes, Patience};
 use parking_lot::{Mutex, MutexGuard};

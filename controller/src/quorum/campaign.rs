@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use millrace_proto::v1;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Disk, SeededEntropy, SimDisk};
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 

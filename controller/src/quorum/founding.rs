@@ -8,7 +8,7 @@ use std::io;
 use std::time::Duration;
 
 use futures::StreamExt;
-use metadata::uuid::Uuid;
+use ids::Uuid;
 use millrace_proto::v1;
 
 use super::member::Quorum;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use futures::StreamExt;
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use millrace_proto::{convert, v1};
 use openraft::async_runtime::{Instant, WatchReceiver};
 use openraft::type_config::TypeConfigExt;

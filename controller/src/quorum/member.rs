@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use host::Entropy;
-use metadata::ids::Term;
+use ids::Term;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::impls::ProgressResponder;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use host::{Disk, OsDisk, OsEntropy};
-use metadata::ids::{ControllerId, Term};
+use ids::{ControllerId, Term};
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::net::TcpListener;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use futures::{Stream, StreamExt};
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use millrace_proto::v1::quorum_client::QuorumClient;
 use millrace_proto::{convert, v1};
 use net::Patience;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use controller_core::voters::seats::{Claim, Part, Seat, Seats};
 use futures::StreamExt;
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use millrace_proto::v1;
 use openraft::async_runtime::WatchReceiver;
 use openraft::entry::RaftEntry;

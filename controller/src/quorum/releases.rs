@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use futures::StreamExt;
+use ids::ControllerId;
 use metadata::feature::Ranges;
 use metadata::finalising::Controllers;
-use metadata::ids::ControllerId;
 
 use super::member::Quorum;
 use super::probing::look_for_all;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use controller_core::voters::seats::{Claim, Part, Seat, Seats};
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use openraft::Membership;
 
 use super::types::{Peer, raft_id, wire_id};

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt};
 use host::OpenHow;
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use millrace_proto::v1;
 use millrace_proto::v1::quorum_server::{Quorum as QuorumRpc, QuorumServer};
 use openraft::Snapshot;

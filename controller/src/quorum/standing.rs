@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use controller_core::voters::seats::{Claim, Part, Seats};
-use metadata::ids::{ControllerId, Term};
+use ids::{ControllerId, Term};
 use openraft::ServerState;
 use openraft::async_runtime::{Instant, WatchReceiver};
 

@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use controller_core::voters::seats::{Part, Seats};
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use millrace_proto::v1;
 use openraft::EntryPayload;
 use parking_lot::Mutex;

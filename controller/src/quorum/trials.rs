@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use openraft::async_runtime::Instant;
 use openraft::type_config::TypeConfigExt;
 

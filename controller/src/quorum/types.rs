@@ -8,7 +8,7 @@ use std::fmt;
 use std::io;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use openraft::entry::RaftEntry;
 use openraft::impls::{TokioRuntime, leader_id_std};
 use openraft::{EntryPayload, Membership};

@@ -10,7 +10,7 @@ use controller_core::voters::seats::{Claim, Part, Seat, Seats, Sighting, Situati
 use controller_core::voters::steps::{self, Step};
 use controller_core::voters::wishes::Wish;
 use futures::StreamExt;
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::Precondition;
 use openraft::{ChangeMembers, EntryPayload};

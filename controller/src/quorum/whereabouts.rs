@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use controller_core::voters::seats::{Part, Seat, Seats};
+use ids::ControllerId;
 use metadata::feature::Ranges;
-use metadata::ids::ControllerId;
 
 /// Addresses that were heard of and are remembered. What others say has no end.
 const HEARD_MAX: usize = 256;

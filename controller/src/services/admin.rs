@@ -8,7 +8,7 @@ use controller_core::command::{
     TopicDeletion,
 };
 use controller_core::refusal::Refusal;
-use metadata::ids::{BrokerEpoch, BrokerId};
+use ids::{BrokerEpoch, BrokerId};
 use metadata::record::LeaderRecovery;
 use millrace_proto::v1;
 use millrace_proto::v1::RefusalKind;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Clock, Entropy};
-use metadata::ids::{BrokerEpoch, BrokerId};
+use ids::{BrokerEpoch, BrokerId};
 use millrace_proto::v1;
 use observe::Denials;
 use parking_lot::Mutex;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use controller_core::feed::Give;
+use ids::{MetadataOffset, Term};
 use metadata::dump::DumpHeader;
-use metadata::ids::{MetadataOffset, Term};
 use metadata::image::Image;
 use millrace_proto::v1;
 use millrace_proto::v1::follow_event::Event;

@@ -1,8 +1,8 @@
 //! Whether a broker's logs belong to this cluster. One that followed what this cluster never committed must not take its
 //! word: it would put aside the logs of every topic that is not known here.
 
+use ids::{BrokerId, MetadataOffset, Term};
 use metadata::dump::DumpHeader;
-use metadata::ids::{BrokerId, MetadataOffset, Term};
 use millrace_proto::v1;
 
 use super::desk::Desk;

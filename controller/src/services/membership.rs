@@ -3,7 +3,7 @@
 use controller_core::command::{Command, Reassign, Reassignment, Reply};
 use controller_core::refusal::Refusal;
 use controller_core::voters::wishes::{Change, Wish};
-use metadata::ids::{BrokerId, ControllerId};
+use ids::{BrokerId, ControllerId};
 use millrace_proto::v1;
 
 use super::admin::{Admin, out_of_place};

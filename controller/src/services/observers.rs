@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use host::Monotonic;
+use ids::Moment;
 use millrace_proto::v1;
 
 /// Who was not heard for so long is forgotten.
@@ -19,8 +19,8 @@ pub struct Observers(BTreeMap<i32, Observer>);
 #[derive(Clone, Copy, Debug)]
 struct Observer {
     log_end: i64,
-    heard: Monotonic,
-    caught_up: Option<Monotonic>,
+    heard: Moment,
+    caught_up: Option<Moment>,
     /// Where the committed metadata ended when it was heard.
     end_then: i64,
     /// Streams of it that this controller feeds: what they were sent is newer than what a heartbeat says.
@@ -29,7 +29,7 @@ struct Observer {
 
 impl Observers {
     /// It begins to follow this controller.
-    pub fn joined(&mut self, broker: i32, now: Monotonic) {
+    pub fn joined(&mut self, broker: i32, now: Moment) {
         let observer = self.0.entry(broker).or_insert(Observer {
             log_end: 0,
             heard: now,
@@ -48,14 +48,14 @@ impl Observers {
     }
 
     /// It was sent everything below `log_end`, of `end` that is committed.
-    pub fn sent(&mut self, broker: i32, log_end: i64, end: i64, now: Monotonic) {
+    pub fn sent(&mut self, broker: i32, log_end: i64, end: i64, now: Moment) {
         if let Some(observer) = self.0.get_mut(&broker) {
             observer.note(log_end, end, now);
         }
     }
 
     /// Its heartbeat says that it has applied everything below `log_end`.
-    pub fn applied(&mut self, broker: i32, log_end: i64, end: i64, now: Monotonic) {
+    pub fn applied(&mut self, broker: i32, log_end: i64, end: i64, now: Moment) {
         let observer = self.0.entry(broker).or_insert(Observer {
             log_end,
             heard: now,
@@ -69,10 +69,10 @@ impl Observers {
     }
 
     /// As the status shows them.
-    pub fn status(&mut self, now: Monotonic) -> Vec<v1::ObserverStatus> {
+    pub fn status(&mut self, now: Moment) -> Vec<v1::ObserverStatus> {
         self.0
             .retain(|_, observer| 0 < observer.streams || now.since(observer.heard) < MEMORY);
-        let ago = |at: Monotonic| i64::try_from(now.since(at).as_millis()).unwrap_or(i64::MAX);
+        let ago = |at: Moment| i64::try_from(now.since(at).as_millis()).unwrap_or(i64::MAX);
         let shown = |(broker, observer): (&i32, &Observer)| v1::ObserverStatus {
             id: *broker,
             log_end: observer.log_end,
@@ -87,7 +87,7 @@ impl Observers {
 impl Observer {
     /// As Kafka counts: who has everything now has caught up now, who has everything that there was when it was heard
     /// before had caught up then.
-    fn note(&mut self, log_end: i64, end: i64, now: Monotonic) {
+    fn note(&mut self, log_end: i64, end: i64, now: Moment) {
         if end <= log_end {
             self.caught_up = Some(now);
         } else if self.end_then <= log_end {
@@ -103,11 +103,11 @@ impl Observer {
 mod tests {
     use super::*;
 
-    fn at(seconds: u64) -> Monotonic {
-        Monotonic::default().after(Duration::from_secs(seconds))
+    fn at(seconds: u64) -> Moment {
+        Moment::default().after(Duration::from_secs(seconds))
     }
 
-    fn only(observers: &mut Observers, now: Monotonic) -> v1::ObserverStatus {
+    fn only(observers: &mut Observers, now: Moment) -> v1::ObserverStatus {
         let mut shown = observers.status(now);
         assert_eq!(shown.len(), 1);
         shown.remove(0)

@@ -4,7 +4,7 @@ use controller_core::command::{
     AssignDirectories, Assignment, ConfigAlteration, ConfigOperation, ConfigWish, InSyncMember,
     InSyncProposal, MorePartitions, NewTopic, TopicRef,
 };
-use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, TopicId};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, TopicId};
 use metadata::record::{ConfigResource, LeaderRecovery};
 use millrace_proto::convert::{self, Malformed};
 use millrace_proto::v1;

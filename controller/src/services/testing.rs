@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Disk, OsClock, OsDisk, OsEntropy};
-use metadata::ids::{ControllerId, Term};
+use ids::{ControllerId, Term};
 use metadata::image::Image;
 use observe::{Denials, Metrics};
 use parking_lot::Mutex;

@@ -7,10 +7,9 @@ use std::time::Duration;
 use controller::inbox::{Asking, Inbox, Pending};
 use controller_core::command::{Command, RegisterBroker, Reply};
 use host::{Entropy, SeededEntropy};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, Uuid};
 use metadata::feature;
-use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId};
 use metadata::record::{Endpoint, SecurityProtocol};
-use metadata::uuid::Uuid;
 
 use crate::history::{At, Fact};
 use crate::process::pass;

@@ -16,9 +16,9 @@ use controller_core::driver::Driver;
 use controller_core::driver::event::LogPosition;
 use controller_core::settings::Settings;
 use controller_core::voters::wishes::{Change, Wish};
-use host::{Clock, Entropy, Monotonic, SeededEntropy, WallMs};
+use host::{Clock, Entropy, SeededEntropy, WallMs};
+use ids::{ControllerId, Moment};
 use metadata::config::{ControllerSettings, NodeConfig};
-use metadata::ids::ControllerId;
 use metadata::image::Image;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
@@ -63,8 +63,8 @@ pub async fn pass(time: Duration) {
 struct Clocks(Instant);
 
 impl Clock for Clocks {
-    fn now(&self) -> Monotonic {
-        Monotonic(u64::try_from(self.0.elapsed().as_nanos()).unwrap_or(u64::MAX))
+    fn now(&self) -> Moment {
+        Moment::from_nanos(u64::try_from(self.0.elapsed().as_nanos()).unwrap_or(u64::MAX))
     }
 
     fn wall(&self) -> WallMs {

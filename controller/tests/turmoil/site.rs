@@ -14,7 +14,7 @@ use controller::quorum::mem_backend::MemMedium;
 use controller::quorum::{Contacts, Layout, Timing};
 use controller_core::voters::wishes::Change;
 use host::{Disk, SimDisk};
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 use parking_lot::Mutex;
 use tokio::sync::mpsc::UnboundedSender;
 

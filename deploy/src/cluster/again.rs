@@ -13,7 +13,8 @@
 
 use std::time::Duration;
 
-use host::{Clock as _, Monotonic, OsClock};
+use host::{Clock as _, OsClock};
+use ids::Moment;
 use tokio::time::sleep;
 
 use crate::terminal::waiting::Waiting;
@@ -34,7 +35,7 @@ pub struct Again {
 #[derive(Debug)]
 enum End {
     Never,
-    At(OsClock, Monotonic),
+    At(OsClock, Moment),
     AfterPauses(usize),
 }
 

@@ -342,7 +342,7 @@ fn from_partitions(topic: &DescribeTopicPartitionsResponseTopic) -> TopicView {
     )
 }
 
-fn view(name: Option<&str>, id: wire::Uuid, internal: bool, mut partitions: Vec<PartitionView>) -> TopicView {
+fn view(name: Option<&str>, id: ids::Uuid, internal: bool, mut partitions: Vec<PartitionView>) -> TopicView {
     partitions.sort_by_key(|partition| partition.partition);
     TopicView {
         name: name.unwrap_or_default().to_owned(),

@@ -5,7 +5,8 @@ use std::io::{Error, ErrorKind};
 use std::time::Duration;
 
 use bytes::Bytes;
-use host::{Clock as _, Monotonic, OsClock};
+use host::{Clock as _, OsClock};
+use ids::Moment;
 use net::Stream;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::JoinSet;
@@ -72,7 +73,7 @@ pub struct Client {
     /// comes next on this connection answers something else.
     in_doubt: bool,
     /// When to log in again, where a login does not last for ever.
-    login_due: Option<(OsClock, Monotonic)>,
+    login_due: Option<(OsClock, Moment)>,
 }
 
 impl Client {
@@ -177,7 +178,7 @@ impl Client {
             *self = Self::connect_to(&self.address.clone(), &self.access.clone()).await?;
             self.patience = patience;
         }
-        let is_due = |(clock, due): &(OsClock, Monotonic)| *due <= clock.now();
+        let is_due = |(clock, due): &(OsClock, Moment)| *due <= clock.now();
         match self.login_due.as_ref().is_some_and(is_due) {
             true => self.log_in().await,
             false => Ok(()),

@@ -5,10 +5,11 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::{Either, select};
+use ids::Uuid;
 use tokio::time::timeout;
 use wire::messages::MetadataRequest;
 use wire::messages::metadata::{MetadataRequestTopic, MetadataResponse, MetadataResponseTopic};
-use wire::{ApiVersion, ErrorCode, Request, Uuid};
+use wire::{ApiVersion, ErrorCode, Request};
 
 use super::access::Access;
 use super::client::Client;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use ids::{MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::dump::DumpHeader;
 use metadata::history::Step;
-use metadata::ids::{MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::record::Record;
 use millrace_proto::v1::follow_event::Event;

@@ -1,7 +1,7 @@
 //! The controllers of a cluster, found and asked how they are, for what only they can tell.
 
+use ids::ControllerId;
 use metadata::finalising::Controllers;
-use metadata::ids::ControllerId;
 use millrace_proto::convert::levels_of_controller;
 use millrace_proto::v1::{StatusReply, VoterStatus};
 

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use ids::Uuid;
 use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::{ChangeVoterRequest, RefusalKind, VoterChange};
+use wire::ErrorCode;
 use wire::messages::add_raft_voter::Listener;
 use wire::messages::describe_quorum::{Node, RequestPartitionData, RequestTopicData, ResponsePartitionData};
 use wire::messages::{AddRaftVoterRequest, DescribeQuorumRequest, RemoveRaftVoterRequest};
-use wire::{ErrorCode, Uuid};
 
 use super::access::Access;
 use super::again::Again;

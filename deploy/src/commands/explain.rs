@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use ids::{BrokerId, PartitionIndex};
 use metadata::explain::{self, Explanation, Finding, Health, Trail};
 use metadata::feature::level_named;
-use metadata::ids::{BrokerId, PartitionIndex};
 use metadata::image::Image;
 use serde::Serialize;
 

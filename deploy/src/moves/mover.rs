@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
-use host::{Clock as _, Monotonic, OsClock};
+use host::{Clock as _, OsClock};
+use ids::Moment;
 use wire::ErrorCode;
 use wire::messages::AlterPartitionReassignmentsRequest;
 use wire::messages::alter_partition_reassignments::{ReassignablePartition, ReassignableTopic};
@@ -97,7 +98,7 @@ pub struct Mover {
     /// What it has begun, or found in progress.
     pub moved: BTreeSet<Name>,
     clock: OsClock,
-    told_at: Option<Monotonic>,
+    told_at: Option<Moment>,
 }
 
 impl Mover {

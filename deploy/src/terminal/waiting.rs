@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use host::{Clock as _, Monotonic, OsClock};
+use host::{Clock as _, OsClock};
+use ids::Moment;
 use tokio::time::sleep;
 
 use super::tell;
@@ -19,7 +20,7 @@ const AGAIN: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub struct Waiting {
     clock: OsClock,
-    due: Monotonic,
+    due: Moment,
 }
 
 impl Waiting {
@@ -63,7 +64,7 @@ impl Waiting {
     }
 
     /// Whether it is time to tell, which is then done.
-    fn counts_as_told_at(&mut self, now: Monotonic) -> bool {
+    fn counts_as_told_at(&mut self, now: Moment) -> bool {
         let is_due = self.due <= now;
         if is_due {
             self.due = now.after(AGAIN);

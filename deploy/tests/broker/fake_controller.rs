@@ -5,17 +5,16 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use metadata::batch::{MetadataBatch, Provenance};
-use metadata::ids::{
+use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, PartitionEpoch,
-    PartitionId, PartitionIndex, ProducerId, Term, TopicId,
+    PartitionId, PartitionIndex, ProducerId, Term, TopicId, Uuid,
 };
+use metadata::batch::{MetadataBatch, Provenance};
 use metadata::image::{Image, Partition};
 use metadata::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, Endpoint, LeaderRecovery, LevelRange,
     PartitionCreated, Record, SecurityProtocol,
 };
-use metadata::uuid::Uuid;
 use millrace_proto::v1;
 use millrace_proto::v1::admin_server::{Admin, AdminServer};
 use millrace_proto::v1::metadata_server::{Metadata, MetadataServer};

@@ -6,17 +6,18 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Instant;
 
+use ids::Uuid;
 use metadata::access::{Acl, CLUSTER_NAME, Operation, PatternType, ResourceType};
 use metadata::record::Record;
 use rustls::ClientConfig;
 use tempfile::TempDir;
+use wire::ErrorCode;
 use wire::messages::metadata::MetadataRequestTopic;
 use wire::messages::produce::TopicProduceData;
 use wire::messages::{
     ApiVersionsRequest, CreateAclsRequest, DescribeClusterRequest, DescribeGroupsRequest,
     InitProducerIdRequest, MetadataRequest, ProduceRequest,
 };
-use wire::{ErrorCode, Uuid};
 
 use crate::frames::{create, produced};
 use crate::harness::{Broker, PATIENCE, Peer};
@@ -354,7 +355,7 @@ fn the_id_of_a_hidden_topic_does_not_give_its_name_away() {
     let mut nobody = as_user(&broker, &keys.client(Some("nobody")));
     for (topic_id, code) in [
         (id, ErrorCode::TOPIC_AUTHORIZATION_FAILED),
-        (Uuid([7; 16]), ErrorCode::UNKNOWN_TOPIC_ID),
+        (Uuid::from_bytes([7; 16]), ErrorCode::UNKNOWN_TOPIC_ID),
     ] {
         let asked = MetadataRequestTopic { topic_id, name: None };
         let request = MetadataRequest {

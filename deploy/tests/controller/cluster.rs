@@ -299,7 +299,7 @@ async fn serving(controllers: &Controllers, at: usize, incarnation: u128) -> (Se
         let mut session = Session::open(controllers.channel(at)).await?;
         let mut registration = registration(1);
         if let v1::broker_says::Says::Register(message) = &mut registration {
-            message.incarnation = metadata::uuid::Uuid::from_random_bits(incarnation).to_string();
+            message.incarnation = ids::Uuid::from_random_bits(incarnation).to_string();
         }
         session.say(registration).await;
         let Some(Says::Registered(registered)) = session.hear().await else {

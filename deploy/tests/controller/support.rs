@@ -286,7 +286,7 @@ impl Session {
 
 /// What a broker that was just started says.
 pub fn registration(broker: i32) -> v1::broker_says::Says {
-    let id = |low: u128| metadata::uuid::Uuid::from_random_bits((1 << 100) + low).to_string();
+    let id = |low: u128| ids::Uuid::from_random_bits((1 << 100) + low).to_string();
     let number = u128::try_from(broker).unwrap();
     v1::broker_says::Says::Register(v1::Register {
         broker,

@@ -5,24 +5,7 @@
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// A point on the monotonic clock, in nanoseconds since an origin that is fixed while the process lives.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Monotonic(pub u64);
-
-impl Monotonic {
-    /// Time passed from `earlier` to this point; zero if `earlier` lies later.
-    pub fn since(self, earlier: Monotonic) -> Duration {
-        Duration::from_nanos(self.0.saturating_sub(earlier.0))
-    }
-
-    /// The point `duration` after this one, at most the last one that can be named.
-    pub fn after(self, duration: Duration) -> Monotonic {
-        Monotonic(
-            self.0
-                .saturating_add(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)),
-        )
-    }
-}
+use ids::Moment;
 
 /// Wall-clock time in milliseconds since 1970-01-01 UTC. It may jump, also backwards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -37,7 +20,7 @@ impl std::fmt::Display for WallMs {
 /// The two clocks of a machine.
 pub trait Clock: Send + Sync + 'static {
     /// The monotonic clock now.
-    fn now(&self) -> Monotonic;
+    fn now(&self) -> Moment;
 
     /// The wall clock now.
     fn wall(&self) -> WallMs;
@@ -65,8 +48,8 @@ impl Default for OsClock {
 }
 
 impl Clock for OsClock {
-    fn now(&self) -> Monotonic {
-        Monotonic(u64::try_from(self.origin.elapsed().as_nanos()).unwrap_or(u64::MAX))
+    fn now(&self) -> Moment {
+        Moment::from_start(self.origin.elapsed())
     }
 
     fn wall(&self) -> WallMs {
@@ -109,8 +92,8 @@ impl SimClock {
 }
 
 impl Clock for SimClock {
-    fn now(&self) -> Monotonic {
-        Monotonic(self.now_ns.load(Ordering::SeqCst))
+    fn now(&self) -> Moment {
+        Moment::from_nanos(self.now_ns.load(Ordering::SeqCst))
     }
 
     fn wall(&self) -> WallMs {
@@ -128,7 +111,7 @@ mod tests {
         clock.advance(Duration::from_millis(5));
         clock.set_wall(WallMs(7));
 
-        assert_eq!(clock.now(), Monotonic(5_000_000));
+        assert_eq!(clock.now(), Moment::from_nanos(5_000_000));
         assert_eq!(clock.wall(), WallMs(7));
     }
 

@@ -26,7 +26,7 @@ mod terminal;
 mod text;
 
 pub use bind::cannot_bind;
-pub use clock::{Clock, Monotonic, OsClock, SimClock, WallMs};
+pub use clock::{Clock, OsClock, SimClock, WallMs};
 pub use descriptors::{Room, room_behind, take_all_descriptors};
 pub use disk::{Disk, EntryKind, File, LockGuard, OpenHow, PathEntry, replace_file};
 pub use ending::Ending;

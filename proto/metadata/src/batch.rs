@@ -1,7 +1,7 @@
 //! The unit of replication: records that stand or fall together, and who asked for them.
 
-use crate::ids::{MetadataOffset, Term};
 use crate::record::Record;
+use ids::{MetadataOffset, Term};
 
 /// What one Raft entry carries. Applied iff `decided_in_term` is the entry's term **and** `base_offset` is the
 /// image's `next_offset`; every node alike skips it otherwise. So a batch never commits without the one it was

@@ -9,9 +9,9 @@ use imbl::ordmap::DiffItem;
 
 use crate::access::Access;
 use crate::dump::DumpHeader;
-use crate::ids::{BrokerId, PartitionId, ProducerId, TopicId};
 use crate::image::{Broker, Image, Partition, Topic};
 use crate::record::ConfigResource;
+use ids::{BrokerId, PartitionId, ProducerId, TopicId};
 
 pub use crate::replay::Touched;
 

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 
 use crate::access::Access;
-use crate::ids::{BrokerEpoch, BrokerId, MetadataOffset, PartitionId, ProducerId, Term};
 use crate::image::{Broker, Image, Topic};
 use crate::record::{BrokerRegistered, ConfigResource, PartitionCreated, Record};
 use crate::replay::{ReplayError, Touched};
+use ids::{BrokerEpoch, BrokerId, MetadataOffset, PartitionId, ProducerId, Term};
 
 /// What a snapshot stands for: its image holds every record below `next_offset`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

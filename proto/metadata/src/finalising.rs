@@ -6,10 +6,10 @@ use std::fmt;
 
 use crate::dump::dump;
 use crate::feature::{ELIGIBLE_LEADER_REPLICAS, MIN_IN_SYNC_REPLICAS, Need, Ranges, first_release, shown};
-use crate::ids::ControllerId;
 use crate::image::Image;
 use crate::moves::{ALL, CORDONED};
 use crate::record::{ConfigResource, LevelRange, Record};
+use ids::ControllerId;
 
 /// What each controller runs; `None` of one that was not heard.
 pub type Controllers = BTreeMap<ControllerId, Option<Ranges>>;

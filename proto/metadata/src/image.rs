@@ -9,13 +9,13 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use crate::access::Access;
-use crate::ids::{
-    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
-    ProducerId, Term, TopicId,
-};
 use crate::lookup::Lookup;
 pub use crate::partition::{LogReach, LogReport, Partition};
 use crate::record::{ConfigResource, Endpoint, LevelRange};
+use ids::{
+    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
+    ProducerId, Term, TopicId,
+};
 
 /// The whole metadata of a cluster at one offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,9 +4,8 @@
 
 use imbl::{OrdMap, OrdSet};
 
-use crate::ids::{BrokerId, PartitionId, PartitionIndex, TopicId};
 use crate::partition::Partition;
-use crate::uuid::Uuid;
+use ids::{BrokerId, PartitionId, PartitionIndex, TopicId, Uuid};
 
 /// The index. Asking costs no more than the answer is long.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

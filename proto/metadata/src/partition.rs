@@ -1,6 +1,6 @@
 //! The state of one partition, as records say it and the image keeps it. Holds facts only.
 
-use crate::ids::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch};
+use ids::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch};
 
 /// A partition. `in_sync` and `eligible` never overlap, and every member is a replica or was one.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,11 +3,11 @@
 //! Holds the shapes only. How a record is encoded is in [`crate::codec`], what it changes in [`crate::image`].
 
 use crate::access::{Acl, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
-use crate::ids::{
+use crate::partition::Partition;
+use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
     ProducerId, TopicId,
 };
-use crate::partition::Partition;
 
 pub use crate::partition::LeaderRecovery;
 

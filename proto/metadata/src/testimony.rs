@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::ids::{BrokerEpoch, BrokerId};
+use ids::{BrokerEpoch, BrokerId};
 
 /// What a witness says of a broker that has answered it before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,12 +1,12 @@
 //! Records that cannot follow from the state before them, each refused with what it contradicts.
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
+use ids::Uuid;
+use ids::*;
 use metadata::access::{Acl, Operation, PatternType, Permission, ResourceType};
-use metadata::ids::*;
 use metadata::image::{Image, Partition};
 use metadata::record::*;
 use metadata::replay::Contradiction;
-use metadata::uuid::Uuid;
 
 const TOPIC: TopicId = TopicId(Uuid(7));
 

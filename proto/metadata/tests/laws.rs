@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use ids::Uuid;
+use ids::*;
 use metadata::access::{
     Acl, EntityName, Operation, PatternType, Permission, QuotaEntity, QuotaKey, Rate, ResourceType,
     ScramCredential, ScramMechanism,
@@ -12,11 +14,9 @@ use metadata::batch::{MetadataBatch, Provenance};
 use metadata::delta::{Delta, Touched};
 use metadata::dump::dump;
 use metadata::feature;
-use metadata::ids::*;
 use metadata::image::{Image, Partition};
 use metadata::record::*;
 use metadata::replay::{Application, Skip};
-use metadata::uuid::Uuid;
 use proptest::prelude::*;
 
 /// One step of a history: small numbers that the present image turns into a record that fits.

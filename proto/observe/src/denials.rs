@@ -6,7 +6,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::{Clock, Monotonic};
+use host::Clock;
+use ids::Moment;
 use parking_lot::Mutex;
 use tracing::warn;
 
@@ -61,7 +62,7 @@ struct Cause {
 
 #[derive(Default)]
 struct Telling {
-    due: Monotonic,
+    due: Moment,
     untold: u64,
 }
 
@@ -113,7 +114,7 @@ fn shortened(name: &str) -> String {
 }
 
 impl Held {
-    fn note(&mut self, denied: Denied<'_>, now: Monotonic) -> Told {
+    fn note(&mut self, denied: Denied<'_>, now: Moment) -> Told {
         let what = (denied.operation, denied.resource_type);
         *self.counts.entry(what).or_default() += 1;
         let cause = Cause {
@@ -146,7 +147,7 @@ impl Held {
 }
 
 impl Telling {
-    fn again(&mut self, now: Monotonic) -> Option<u64> {
+    fn again(&mut self, now: Moment) -> Option<u64> {
         self.untold += 1;
         if now < self.due {
             return None;
@@ -160,8 +161,8 @@ impl Telling {
 mod tests {
     use super::*;
 
-    fn at(seconds: u64) -> Monotonic {
-        Monotonic::default().after(Duration::from_secs(seconds))
+    fn at(seconds: u64) -> Moment {
+        Moment::default().after(Duration::from_secs(seconds))
     }
 
     fn denied(name: &str) -> Denied<'_> {

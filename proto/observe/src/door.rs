@@ -5,7 +5,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use host::{Clock as _, Monotonic, OsClock, Room, room_behind};
+use host::{Clock as _, OsClock, Room, room_behind};
+use ids::Moment;
 use net::Listener;
 use tokio::net::TcpStream;
 use tracing::warn;
@@ -21,7 +22,7 @@ pub struct Door {
     listener: Listener,
     name: String,
     clock: OsClock,
-    tell_from: Monotonic,
+    tell_from: Moment,
 }
 
 impl Door {

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use host::{Clock, Monotonic};
+use host::Clock;
+use ids::Moment;
 use parking_lot::Mutex;
 use prometheus::core::{Collector, Desc};
 use prometheus::proto::{Metric, MetricFamily, MetricType, Quantile, Summary};
@@ -35,7 +36,7 @@ pub struct Times {
 struct Window {
     older: Vec<u64>,
     newer: Vec<u64>,
-    newer_at: Option<Monotonic>,
+    newer_at: Option<Moment>,
 }
 
 impl std::fmt::Debug for Times {
@@ -76,7 +77,7 @@ impl Times {
         counts.collect()
     }
 
-    fn summary(&self, now: Monotonic) -> Summary {
+    fn summary(&self, now: Moment) -> Summary {
         let counts = self.counts();
         let recent = self.window.lock().recent(&counts, now);
         let mut summary = Summary::default();
@@ -95,7 +96,7 @@ impl Times {
 
 impl Window {
     /// What was counted since one to two windows ago, given what is counted now.
-    fn recent(&mut self, counts: &[u64], now: Monotonic) -> Vec<u64> {
+    fn recent(&mut self, counts: &[u64], now: Moment) -> Vec<u64> {
         let begun = *self.newer_at.get_or_insert(now);
         if WINDOW <= now.since(begun) {
             self.older = std::mem::replace(&mut self.newer, counts.to_vec());
@@ -236,7 +237,7 @@ mod tests {
     #[test]
     fn quantiles_are_of_the_last_one_to_two_minutes() {
         let times = Times::default();
-        let at = |seconds: u64| Monotonic(Duration::from_secs(seconds).as_nanos() as u64);
+        let at = |seconds: u64| Moment::from_nanos(Duration::from_secs(seconds).as_nanos() as u64);
         let median = |now| times.summary(now).get_quantile()[0].value();
         assert!(median(at(0)).is_nan(), "nothing was counted");
 
@@ -256,7 +257,7 @@ mod tests {
         let times = Times::default();
         (0..99).for_each(|_| times.record(Duration::from_millis(1)));
         times.record(Duration::from_millis(50));
-        let summary = times.summary(Monotonic(0));
+        let summary = times.summary(Moment::from_nanos(0));
         let values: Vec<f64> = summary.get_quantile().iter().map(|q| q.value()).collect();
         assert!(values[2] < 1.2, "99 of 100 take 1 ms: {values:?}");
         assert!((50.0..57.0).contains(&values[3]), "{values:?}");

@@ -7,7 +7,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::{Clock, Monotonic};
+use host::Clock;
+use ids::Moment;
 use parking_lot::Mutex;
 use tracing::warn;
 
@@ -35,7 +36,7 @@ struct Held {
 }
 
 struct Cause {
-    due: Monotonic,
+    due: Moment,
     pause: Duration,
     untold: u64,
 }
@@ -67,7 +68,7 @@ impl Held {
     }
 
     /// How often it was since it was told last, where it is to be told now.
-    fn note(&mut self, listener: &str, from: IpAddr, why: &str, now: Monotonic) -> Option<u64> {
+    fn note(&mut self, listener: &str, from: IpAddr, why: &str, now: Moment) -> Option<u64> {
         let key = (listener.to_owned(), from, why.to_owned());
         if !self.causes.contains_key(&key) && CAUSES_MAX <= self.causes.len() {
             self.causes.retain(|_, cause| now < cause.due);
@@ -106,8 +107,8 @@ impl Held {
 mod tests {
     use super::*;
 
-    fn at(seconds: u64) -> Monotonic {
-        Monotonic::default().after(Duration::from_secs(seconds))
+    fn at(seconds: u64) -> Moment {
+        Moment::default().after(Duration::from_secs(seconds))
     }
 
     #[test]

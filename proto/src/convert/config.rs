@@ -1,6 +1,6 @@
 //! Whose configuration a message is about.
 
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 use metadata::record::ConfigResource;
 
 use super::Malformed;

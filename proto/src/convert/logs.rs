@@ -1,6 +1,6 @@
 //! What a broker says of a log.
 
-use metadata::ids::{LeaderEpoch, PartitionId};
+use ids::{LeaderEpoch, PartitionId};
 use metadata::image::{LogReach, LogReport};
 
 use super::{Malformed, partition};

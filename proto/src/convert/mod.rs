@@ -36,7 +36,7 @@ impl Malformed {
 ///
 /// # Errors
 /// [`Malformed`] when it is none.
-pub fn id(field: &'static str, text: &str) -> Result<metadata::uuid::Uuid, Malformed> {
+pub fn id(field: &'static str, text: &str) -> Result<ids::Uuid, Malformed> {
     text.parse()
         .map_err(|problem| Malformed::new(field, format!("{:?}: {problem}", text)))
 }

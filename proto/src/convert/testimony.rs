@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use metadata::ids::{BrokerEpoch, BrokerId};
+use ids::{BrokerEpoch, BrokerId};
 use metadata::testimony::{Doubt, Sign, Testimony};
 
 use crate::v1;

@@ -1,6 +1,6 @@
 //! Partitions in messages: a topic's id and an index.
 
-use metadata::ids::{PartitionId, PartitionIndex, TopicId};
+use ids::{PartitionId, PartitionIndex, TopicId};
 
 use super::{Malformed, id};
 

@@ -14,10 +14,10 @@ use controller_core::feed::{Feed, Give, Limits, Subscription};
 use controller_core::liveness::{StreamEnd as DriverStreamEnd, StreamId};
 use controller_core::refusal::Refusal;
 use controller_core::settings::Settings;
-use controller_core::time::{Moment, Now};
+use controller_core::time::Now;
+use ids::{ControllerId, Moment, Term};
 use metadata::batch::{MetadataBatch, Provenance};
 use metadata::dump::{DumpHeader, dump};
-use metadata::ids::{ControllerId, Term};
 use metadata::image::Image;
 use metadata::replay::Application;
 
@@ -98,7 +98,7 @@ impl Controller {
     }
 
     fn moment(&self, world: Duration) -> Moment {
-        Moment(world.saturating_sub(self.started))
+        Moment::from_start(world.saturating_sub(self.started))
     }
 
     fn step(&mut self, at: At, event: Event, out: &mut Vec<Output>) {

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use broker_core::offsets::Offset;
 use broker_core::transaction::Decision;
 use controller_core::command::Survey;
 use controller_core::liveness::Lapse;
-use metadata::ids::{
-    BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, MetadataOffset, PartitionEpoch,
+use ids::{
+    BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, MetadataOffset, Offset, PartitionEpoch,
     PartitionId, Term, TopicId,
 };
 use metadata::image::{Image, LogReach};

@@ -10,16 +10,16 @@ use broker_core::fetch::Isolation;
 use broker_core::fetcher::Fetch;
 use broker_core::follow::{Lineage, Piece};
 use broker_core::group::{Join, MemberId, Reply, Request, Stability};
-use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart, Offset};
+use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart};
 use broker_core::shard::Unwritten;
 use broker_core::transaction::{self, Add, Marker, Producer, TopicPartition, TransactionalId, Version};
 use bytes::Bytes;
 use controller_core::command::{self, Command, Heartbeat, HeartbeatReply, RegisterBroker};
 use controller_core::refusal::Refusal;
-use metadata::batch::MetadataBatch;
-use metadata::ids::{
-    BrokerEpoch, BrokerId, ControllerId, LeaderEpoch, MetadataOffset, PartitionId, ProducerId, Term,
+use ids::{
+    BrokerEpoch, BrokerId, ControllerId, LeaderEpoch, MetadataOffset, Offset, PartitionId, ProducerId, Term,
 };
+use metadata::batch::MetadataBatch;
 use partition_log::AbortedTransaction;
 
 /// The topic that transactions write to.

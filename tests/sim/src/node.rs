@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use controller_core::driver::event::Entry;
-use metadata::ids::{ControllerId, MetadataOffset, Term};
+use ids::{ControllerId, MetadataOffset, Term};
 
 use crate::fact::Fact;
 use crate::marks::Mark;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use controller_core::driver::event::Entry;
-use metadata::ids::Term;
+use ids::Term;
 
 use crate::chance::Chance;
 use crate::marks::{Mark, Marks};

@@ -1,6 +1,6 @@
 //! A shard of either kind, and what goes into it and comes out.
 
-use metadata::ids::ProducerId;
+use ids::ProducerId;
 
 use super::place::Kind;
 use crate::group::{self, Staging, Transactional};

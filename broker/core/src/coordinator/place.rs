@@ -1,6 +1,6 @@
 //! Which partition of an internal topic a key belongs to, and who coordinates it.
 
-use metadata::ids::{BrokerId, PartitionId, PartitionIndex};
+use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::{Image, Partition};
 
 /// The internal topic of the group coordinator.

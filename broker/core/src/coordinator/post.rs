@@ -13,17 +13,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, ProducerId, TopicId};
+use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, ProducerId, TopicId};
 use metadata::image::Image;
 
 use super::kinds::{Effect, Request, Shard};
 use super::place::Kind;
 use crate::mutants::{self, Mutant};
-use crate::offsets::{LogFacts, Offset};
+use crate::offsets::LogFacts;
 use crate::produce::{ProduceRefusal, WaitOutcome};
 use crate::replica::{Serving, View};
 use crate::shard::{Outcome, ReplyId, Stamp, Unwritten, WriteId};
-use crate::time::Moment;
 use crate::transaction::{Marked, Version};
 use crate::{group, transaction};
 

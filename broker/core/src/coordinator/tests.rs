@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex, TopicId};
+use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex, TopicId, Uuid};
 use metadata::image::{Image, Partition};
 use metadata::record::{PartitionCreated, Record as MetadataRecord};
-use metadata::uuid::Uuid;
 
 use super::{
     Committed, Effect, Kind, OFFSETS, Post, PostChange, Posts, Reply, Request, Shard, Unanswered, committed,
@@ -14,7 +13,6 @@ use super::{
 };
 use crate::group::tests::bench::{Bench, commit, fetch, settings};
 use crate::group::{self, Stability};
-use crate::offsets::Offset;
 use crate::replica::{Serving, View};
 use crate::shard::{ReplyId, Stamp};
 use crate::testing::{TOPIC, cluster, log, partition_state, replay, with_orders};

@@ -1,7 +1,8 @@
 //! Which offset a client is told when it asks for the end of a log, or for the record of a time (L-48, L-49, L-50).
 
 use super::Isolation;
-use crate::offsets::{LogEnd, LogFacts, Offset};
+use crate::offsets::{LogEnd, LogFacts};
+use ids::Offset;
 
 /// Who asks for an offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

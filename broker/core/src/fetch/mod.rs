@@ -8,14 +8,14 @@ mod nearby;
 mod tests;
 mod wait;
 
-use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, TopicId};
+use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicId};
 
 pub use self::budget::{Allowance, Budget, NegativeSize, Outcome, Sizes};
 pub use self::list::{Asker, LeaderLog, OffsetNotAvailable};
 pub use self::nearby::Followers;
 pub use self::wait::{AtLeader, Awaited, Position, Reached, Throttled, Wake, Watched, is_due, woken_by};
 use crate::mutants::{self, Mutant};
-use crate::offsets::{EpochEnd, LogEnd, LogStart, Offset};
+use crate::offsets::{EpochEnd, LogEnd, LogStart};
 use crate::replica::{Assignment, Registration, Serving, View};
 
 /// Who reads.

@@ -10,9 +10,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use metadata::ids::{BrokerId, LeaderEpoch};
+use ids::{BrokerId, LeaderEpoch, Offset};
 
-use crate::offsets::{HighWatermark, LogStart, Offset};
+use crate::offsets::{HighWatermark, LogStart};
 use crate::replica::{Assignment, FollowerFetch, Standing};
 
 /// The followers of one partition, as those who answer their fetches know them.
@@ -88,7 +88,7 @@ impl Followers {
 
 #[cfg(test)]
 mod tests {
-    use metadata::ids::BrokerEpoch;
+    use ids::BrokerEpoch;
 
     use super::*;
     use crate::offsets::LogEnd;

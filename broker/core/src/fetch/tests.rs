@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use metadata::uuid::Uuid;
+use ids::Uuid;
 use proptest::prelude::*;
 
 use super::*;

@@ -1,10 +1,10 @@
 //! When a fetch that waits is answered (F-13), and what wakes it (F-14). On waking, the partitions are read again;
 //! here it is only decided whether that is worth it.
 
-use metadata::ids::{LeaderEpoch, PartitionId};
+use ids::{LeaderEpoch, Offset, PartitionId};
 
 use super::Bound;
-use crate::offsets::{EpochEnd, Offset};
+use crate::offsets::EpochEnd;
 use crate::replica::{Serving, View};
 
 /// A place in a log, precise enough to count bytes between two of them.

@@ -1,8 +1,8 @@
 //! What is asked of a leader for one partition, what it answers, and what must then be done to the log.
 
-use metadata::ids::{LeaderEpoch, PartitionId};
+use ids::{LeaderEpoch, Offset, PartitionId};
 
-use crate::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart, Offset};
+use crate::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart};
 
 /// A follower's log, as the fetcher must know it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -21,14 +21,13 @@ mod track;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
+use ids::{BrokerId, LeaderEpoch, Moment, PartitionId};
 
 pub use self::exchange::{Answer, Effect, Failure, Fetch, LocalLog, Outcome};
 pub use self::told::{Saying, Told};
 pub use self::track::truncation_point;
 use self::track::{Backoff, FIRST_BACKOFF, Stage, Track};
 use crate::offsets::{HighWatermark, LogEnd, LogStart};
-use crate::time::Moment;
 
 /// Requests that may be on their way at once. One rests at the leader most of the time; the second takes up partitions
 /// that came meanwhile, so that a new leadership does not wait for the end of a long poll.

@@ -2,8 +2,9 @@
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use super::*;
-use crate::offsets::{EpochEnd, Offset};
+use crate::offsets::EpochEnd;
 use crate::testing::{at, partition};
+use ids::Offset;
 
 const EPOCH: LeaderEpoch = LeaderEpoch(7);
 

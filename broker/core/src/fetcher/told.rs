@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::ids::PartitionId;
+use ids::PartitionId;
 
 use super::exchange::Fetch;
 use crate::session::{SessionEpoch, SessionId};
@@ -78,10 +78,10 @@ impl Told {
 
 #[cfg(test)]
 mod tests {
-    use metadata::ids::LeaderEpoch;
+    use ids::{LeaderEpoch, Offset};
 
     use super::*;
-    use crate::offsets::{LogStart, Offset};
+    use crate::offsets::LogStart;
     use crate::testing::partition;
 
     const SESSION: SessionId = SessionId(77);

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use metadata::ids::{LeaderEpoch, PartitionId};
+use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 
 use super::exchange::{Answer, Effect, Failure, Fetch, LocalLog};
 use crate::mutants::{self, Mutant};
-use crate::offsets::{EpochEnd, LogEnd, Offset};
-use crate::time::Moment;
+use crate::offsets::{EpochEnd, LogEnd};
 
 /// The first back-off after an error; it doubles up to the configured one. Most errors are a leader that has not heard
 /// of its election yet.

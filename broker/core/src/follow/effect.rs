@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use ids::{ControllerId, MetadataOffset, Term};
 use metadata::dump::DumpHeader;
-use metadata::ids::{ControllerId, MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::replay::ReplayError;
 

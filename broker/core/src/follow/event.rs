@@ -1,8 +1,8 @@
 //! What a stream of metadata brings, and what else happens to who follows it.
 
+use ids::{ControllerId, MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::dump::DumpHeader;
-use metadata::ids::{ControllerId, MetadataOffset, Term};
 use metadata::record::Record;
 
 /// Names one stream; later ones are higher, and what still comes from an earlier one is ignored.

@@ -248,7 +248,7 @@ fn a_record_that_makes_no_sense_stops_the_broker() {
 /// with a log that had lost its end (told first by the simulator). R1.10.
 #[test]
 fn a_process_acts_on_nothing_before_its_own_registration() {
-    let (me, mine) = (BrokerId(1), IncarnationId(metadata::uuid::Uuid(7)));
+    let (me, mine) = (BrokerId(1), IncarnationId(ids::Uuid(7)));
     let mut follower = following(1).of_process(me, mine);
     let before = cluster(1);
     let end = before.next_offset.0;
@@ -262,7 +262,7 @@ fn a_process_acts_on_nothing_before_its_own_registration() {
     let Some(Record::BrokerRegistered(mut registered)) = dump(&before).next() else {
         panic!("a broker is registered")
     };
-    registered.epoch = metadata::ids::BrokerEpoch(end);
+    registered.epoch = ids::BrokerEpoch(end);
     registered.registered_at = None;
     registered.incarnation = mine;
     let batch = batch(1, end, Record::BrokerRegistered(registered));

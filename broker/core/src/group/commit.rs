@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::ids::TopicId;
+use ids::TopicId;
 
 use super::classic::{Group, State};
 use super::names::{GroupId, ReplyId, TopicName};

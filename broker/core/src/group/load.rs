@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use metadata::ids::{ProducerId, TopicId};
+use ids::{ProducerId, TopicId, Uuid};
 use metadata::image::Image;
-use metadata::uuid::Uuid;
 
 use super::classic::{Group, Member, State};
 use super::expiry;

@@ -1,7 +1,7 @@
 //! What a group leaves behind, as typed records: the shell writes them in Kafka's formats.
 
 use bytes::Bytes;
-use metadata::ids::TopicId;
+use ids::TopicId;
 
 use super::names::{Generation, GroupId, InstanceId, MemberId, TopicName};
 

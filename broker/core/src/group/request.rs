@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use metadata::ids::TopicId;
+use ids::TopicId;
 
 use super::names::{Generation, GroupId, InstanceId, MemberId, TopicName};
 use super::refusal::Refusal;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use metadata::ids::TopicId;
+use ids::{Moment, TopicId};
 
 use super::classic::{Group, without_repetitions};
 use super::names::{GroupId, ReplyId, Stamp, WriteId};
@@ -14,7 +14,6 @@ use super::staged::Staged;
 use super::work::{Around, Effect, Event, Settings, Then, Timer, Transactional, Write, Writes};
 use super::{commit, expiry};
 use crate::shard::{Outcome, Timers, Unwritten};
-use crate::time::Moment;
 
 /// The groups of one partition of `__consumer_offsets`, on the broker that leads it.
 #[derive(Clone, Debug)]

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::ids::ProducerId;
+use ids::ProducerId;
 
 use super::names::{GroupId, Key, TopicName};
 use super::record::OffsetValue;

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use metadata::ids::TopicId;
+use ids::TopicId;
 
 use super::classic::Member;
 use super::names::{Generation, GroupId, InstanceId, MemberId, ReplyId, Stamp, WriteId};

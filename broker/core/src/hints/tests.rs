@@ -1,7 +1,7 @@
 //! Claims about hints and holds, one test each (KIP-951).
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
-use metadata::ids::LeaderEpoch;
+use ids::LeaderEpoch;
 
 use super::*;
 use crate::testing::{at, changed, cluster, led_by, partition, with_orders};

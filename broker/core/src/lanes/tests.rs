@@ -1,9 +1,9 @@
 //! Claims about what a change of the metadata asks of a broker, one test each.
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
-use metadata::ids::DirectoryId;
+use ids::DirectoryId;
+use ids::Uuid;
 use metadata::record::{ConfigResource, LeaderChange, Record};
-use metadata::uuid::Uuid;
 use proptest::prelude::*;
 
 use super::*;
@@ -67,7 +67,7 @@ fn a_deleted_topic_is_deleted_and_a_moved_replica_stops() {
     let moved = changed(&before, 1, |record| {
         record.replicas = Some(brokers(&[2, 3]));
         record.in_sync = Some(brokers(&[2]));
-        record.directories = Some(vec![metadata::ids::DirectoryId::UNASSIGNED; 2]);
+        record.directories = Some(vec![ids::DirectoryId::UNASSIGNED; 2]);
     });
     assert_eq!(actions(&before, &moved), ["stop 1"]);
 }

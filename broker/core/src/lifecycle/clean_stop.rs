@@ -1,6 +1,6 @@
 //! The mark that an orderly end leaves for the next process (R1.15).
 
-use metadata::ids::{BrokerEpoch, IncarnationId};
+use ids::{BrokerEpoch, IncarnationId};
 
 /// What a broker that ends in order leaves in its directories; the next process brings it to the controller (R1.15).
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! What a broker must do in the course of its life.
 
-use metadata::ids::{ControllerId, DirectoryId};
+use ids::{ControllerId, DirectoryId};
 
 use super::event::Heartbeat;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::ids::{BrokerEpoch, ControllerId, DirectoryId, MetadataOffset};
+use ids::{BrokerEpoch, ControllerId, DirectoryId, MetadataOffset};
 
 use super::search::Presence;
 

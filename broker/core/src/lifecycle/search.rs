@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::time::Moment;
+use ids::Moment;
 
 /// How often it is looked.
 const LOOK_EVERY: Duration = Duration::from_millis(250);

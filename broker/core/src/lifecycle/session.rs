@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use metadata::ids::ControllerId;
+use ids::{ControllerId, Moment};
 
 use super::effect::Effect;
-use crate::time::Moment;
 
 /// Streams are opened no more often than this; one that lasted longer is replaced at once.
 const REOPEN_AFTER: Duration = Duration::from_millis(100);

@@ -1,8 +1,8 @@
 //! A broker's life as transcripts: what happens on the left, what the broker does on the right.
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
-use metadata::ids::{ControllerId, IncarnationId};
-use metadata::uuid::Uuid;
+use ids::Uuid;
+use ids::{ControllerId, IncarnationId};
 
 use super::*;
 use crate::testing::at;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use metadata::config::SaslMechanism;
 
-use crate::time::Moment;
+use ids::Moment;
 
 /// Nobody logs in more often on one connection: it costs more than most requests do.
 pub const AGAIN_AFTER: Duration = Duration::from_secs(1);

@@ -7,7 +7,7 @@ use metadata::config::SaslMechanism::{self, Plain, Scram};
 use proptest::prelude::*;
 
 use super::*;
-use crate::time::Moment;
+use ids::Moment;
 
 const SCRAM: SaslMechanism = Scram(ScramMechanism::Sha256);
 

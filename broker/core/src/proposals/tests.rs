@@ -1,7 +1,7 @@
 //! Claims about the way of proposals to the controller, one test each (R3.56).
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
-use metadata::ids::{LeaderEpoch, PartitionEpoch};
+use ids::{LeaderEpoch, PartitionEpoch};
 
 use super::*;
 use crate::testing::{at, partition};

@@ -11,7 +11,7 @@ mod tests;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use crate::time::Moment;
+use ids::Moment;
 
 /// Units that a limit of 1 has: quotas may be fractions.
 const MILLIONTHS: u128 = 1_000_000;

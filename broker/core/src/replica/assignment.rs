@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use metadata::ids::{BrokerEpoch, BrokerId, PartitionId};
+use ids::{BrokerEpoch, BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::ConfigResource;
 

@@ -1,13 +1,13 @@
 //! Deleting records by moving the log start up (L-27). A leader moves its own at once; the request waits until every
 //! replica that is alive has followed, for only then no election can bring the records back.
 
-use metadata::ids::{BrokerId, LeaderEpoch};
+use ids::{BrokerId, LeaderEpoch, Offset};
 
 use super::assignment::Standing;
 use super::effect::Effect;
 use super::leading::Leading;
 use super::{Replica, Role};
-use crate::offsets::{LogStart, Offset};
+use crate::offsets::LogStart;
 use crate::produce::{WaitOutcome, WaiterId};
 
 /// Why no records are deleted.

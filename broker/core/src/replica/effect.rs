@@ -1,6 +1,6 @@
 //! What a replica asks to have done.
 
-use metadata::ids::{BrokerId, LeaderEpoch};
+use ids::{BrokerId, LeaderEpoch};
 
 use super::in_sync::Proposal;
 use crate::offsets::{HighWatermark, LogEnd, LogStart};

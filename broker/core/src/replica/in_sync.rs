@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
+use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 
 /// A wish of the leader for the in-sync set (R3.50). The recovery state that goes with it is always *recovered*: a
 /// leader does nothing special after an unclean election (R3.18).

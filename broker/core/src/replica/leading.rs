@@ -7,16 +7,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionEpoch};
+use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionEpoch};
 
 use super::assignment::{Assignment, Standing};
 use super::effect::Effect;
 use super::in_sync::{InSync, IsrAnswer, IsrRefusal, Member, PartitionState, Proposal};
 use super::progress::{FollowerFetch, FollowerRefusal, Progress};
 use crate::mutants::{self, Mutant};
-use crate::offsets::{HighWatermark, LogEnd, LogFacts, Offset};
+use crate::offsets::{HighWatermark, LogEnd, LogFacts};
 use crate::produce::{Acks, ProduceRefusal, WaitOutcome, WaiterId, Waiters};
-use crate::time::Moment;
 
 /// A follower that is not in sync, and no longer catches up, is waited for so long: it may not be able to write.
 const JOINING_LAG_MAX: Duration = Duration::from_secs(1);

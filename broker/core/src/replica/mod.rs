@@ -22,7 +22,7 @@ mod tests;
 
 use std::time::Duration;
 
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
+use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 
 pub use self::assignment::{Assignment, MinInSync, Registration, Standing, min_in_sync, registration};
 pub use self::deletion::DeletionRefusal;
@@ -31,9 +31,8 @@ pub use self::following::Following;
 pub use self::in_sync::{InSync, IsrAnswer, IsrRefusal, Member, PartitionState, Proposal};
 pub use self::leading::Leading;
 pub use self::progress::{FollowerFetch, FollowerRefusal, Progress};
-use crate::offsets::{HighWatermark, LogEnd, LogFacts, LogStart, Offset};
+use crate::offsets::{HighWatermark, LogEnd, LogFacts, LogStart};
 use crate::produce::{Acks, ProduceRefusal, WaitOutcome, WaiterId};
-use crate::time::Moment;
 
 /// What a replica is at the moment.
 #[derive(Clone, Debug, PartialEq, Eq)]

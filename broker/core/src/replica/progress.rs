@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch};
+use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Moment};
 
 use crate::offsets::{LogEnd, LogStart};
-use crate::time::Moment;
 
 /// A follower's state at the leader. Everything is unknown until it fetches under the present leadership.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

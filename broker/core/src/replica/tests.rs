@@ -1,7 +1,7 @@
 //! Claims about one replica, one test each. The laws over random histories stand in `tests/laws.rs`.
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
-use metadata::ids::{BrokerEpoch, PartitionEpoch};
+use ids::{BrokerEpoch, PartitionEpoch};
 
 use super::*;
 use crate::testing::{assignment, at, brokers, log, partition};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Answered, Ask, Listing, Naming, PartitionKey, Session, SessionEpoch, SessionId, Wanted};
-use crate::time::Moment;
+use ids::Moment;
 
 /// A session that was not used for so long gives way to anyone; one that is older than this may give way to one that
 /// is bigger (F-20).

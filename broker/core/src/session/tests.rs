@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::testing::{TOPIC, at};
-use crate::time::Moment;
+use ids::Moment;
 
 fn key(index: i32) -> PartitionKey {
     PartitionKey {

@@ -6,7 +6,7 @@ mod timers;
 
 pub(crate) use timers::Timers;
 
-use crate::time::Moment;
+use ids::Moment;
 
 macro_rules! name {
     ($(#[$doc:meta])* $name:ident) => {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::time::Moment;
+use ids::Moment;
 
 /// All timers of a shard, one for each purpose at most.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::ids::ProducerId;
+use ids::ProducerId;
 
 use super::names::{Decision, Producer, Version};
 use super::record::{NEVER_TIMES_OUT, State, Transaction};

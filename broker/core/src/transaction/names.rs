@@ -1,7 +1,7 @@
 //! Names and numbers that transactions are made of.
 
+use ids::{LeaderEpoch, ProducerId};
 use metadata::feature::TRANSACTION_VERSION;
-use metadata::ids::{LeaderEpoch, ProducerId};
 use metadata::image::Image;
 
 use crate::shard::{TopicName, name};

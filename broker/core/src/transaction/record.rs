@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::ids::ProducerId;
+use ids::ProducerId;
 
 use super::names::{Decision, Producer, TopicPartition, TransactionalId, Version};
 

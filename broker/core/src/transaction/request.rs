@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use metadata::ids::ProducerId;
+use ids::ProducerId;
 
 use super::names::{Decision, Marker, Producer, TopicPartition, TransactionalId, Version};
 use super::record::{Record, State, Transaction};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::ids::{BrokerId, PartitionIndex};
+use ids::{BrokerId, PartitionIndex};
 use metadata::image::Image;
 
 use super::names::TopicPartition;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use metadata::ids::{LeaderEpoch, ProducerId};
+use ids::{LeaderEpoch, Moment, ProducerId};
 
 use super::decide::{self, Decided, Decider};
 use super::ending::Ending;
@@ -15,7 +15,6 @@ use super::request::{
 use super::writes::{Write, Writes};
 use crate::mutants::{Mutant, is_selected};
 use crate::shard::{self, Outcome, ReplyId, Stamp, Timers};
-use crate::time::Moment;
 
 /// Pause before a Complete record that was refused is written again.
 const COMPLETED_AGAIN_AFTER: Duration = Duration::from_millis(100);

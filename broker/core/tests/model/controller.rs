@@ -6,12 +6,12 @@ use std::sync::Arc;
 use broker_core::replica::{
     Assignment, IsrAnswer, IsrRefusal, MinInSync, PartitionState, Proposal, Registration, Standing,
 };
-use metadata::ids::{
+use ids::{
     BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId,
+    Uuid,
 };
 use metadata::image::Partition;
 use metadata::record::LeaderRecovery;
-use metadata::uuid::Uuid;
 
 pub const PARTITION: PartitionId = PartitionId {
     topic: TopicId(Uuid(500)),

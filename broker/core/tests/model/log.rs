@@ -1,7 +1,7 @@
 //! A log that is a list, with the history of leader epochs that Kafka keeps (L-51, L-52).
 
-use broker_core::offsets::{EpochEnd, LogEnd, LogStart, Offset};
-use metadata::ids::LeaderEpoch;
+use broker_core::offsets::{EpochEnd, LogEnd, LogStart};
+use ids::{LeaderEpoch, Offset};
 
 /// A record: the epoch of the leader that wrote it, and a value that is never used twice.
 pub type Record = (LeaderEpoch, u64);

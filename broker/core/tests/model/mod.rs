@@ -13,8 +13,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker_core::replica::{Proposal, Role};
-use broker_core::time::Moment;
-use metadata::ids::BrokerId;
+use ids::{BrokerId, Moment};
 use proptest::prelude::*;
 
 use controller::Controller;

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use broker_core::fetch::{Claim, FetchRefusal, Reader, admit, check_range, divergence};
 use broker_core::fetcher::{self, Answer, Failure, Fetch, Fetcher, LocalLog, Next, Outcome};
-use broker_core::offsets::{HighWatermark, LogFacts, Offset};
+use broker_core::offsets::{HighWatermark, LogFacts};
 use broker_core::replica::{Assignment, Effect, FollowerFetch, Replica, Role};
-use broker_core::time::Moment;
-use metadata::ids::{BrokerId, LeaderEpoch};
+use ids::{BrokerId, LeaderEpoch, Moment, Offset};
 
 use super::controller::PARTITION;
 use super::log::{Log, Record};

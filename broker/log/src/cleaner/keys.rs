@@ -5,7 +5,7 @@
 
 use siphasher::sip128::SipHasher13;
 
-use crate::types::Offset;
+use ids::Offset;
 
 /// A slot, and its share of [`Newest::offsets`].
 const SLOT_BYTES: u64 = 16 + 4;

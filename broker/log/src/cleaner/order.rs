@@ -14,7 +14,7 @@ use crate::epochs::EpochHistory;
 use crate::files::LogHost;
 use crate::producers::LastWord;
 use crate::segment::Segment;
-use crate::types::{Offset, ProducerId};
+use ids::{Offset, ProducerId};
 
 /// A compressed record of this size is cleaned, however little room the keys have.
 const RECORD_BYTES_ALWAYS: u64 = 64 << 20;

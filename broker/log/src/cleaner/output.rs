@@ -13,7 +13,7 @@ use super::walk::{Pace, Source, Wanted};
 use crate::errors::{CleaningStop, LogFault};
 use crate::files::{CLEANED, LogHost, remove_if_there, with_ending};
 use crate::segment::{AbortedEntry, Segment};
-use crate::types::Offset;
+use ids::Offset;
 
 /// The disk is told to write after so much: a sync of a whole segment at once would hold up everybody else's.
 const WRITTEN_BACK_BYTES: u64 = 4 << 20;

@@ -11,7 +11,7 @@ use super::transactions::{Batches, Transactions};
 use super::walk::each_record;
 use crate::epochs::EpochStart;
 use crate::segment::AbortedEntry;
-use crate::types::{LeaderEpoch, Offset, ProducerId};
+use ids::{LeaderEpoch, Offset, ProducerId};
 
 /// What becomes of a batch.
 #[derive(Debug, PartialEq, Eq)]

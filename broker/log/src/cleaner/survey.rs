@@ -11,7 +11,7 @@ use super::order::Order;
 use super::transactions::Transactions;
 use super::walk::{Pace, Walk, each_record};
 use crate::errors::CleaningStop;
-use crate::types::Offset;
+use ids::Offset;
 
 /// Keys are looked up so many at a time: the processor then waits for their slots side by side.
 const NOTED_TOGETHER: usize = 256;

@@ -10,7 +10,7 @@ use wire::batch::BatchHeader;
 use super::walk::Source;
 use crate::errors::LogFault;
 use crate::segment::{AbortedEntry, Segment};
-use crate::types::{Offset, ProducerId};
+use ids::{Offset, ProducerId};
 
 /// What became of the batches of a transaction in this walk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

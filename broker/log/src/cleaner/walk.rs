@@ -10,7 +10,7 @@ use wire::batch::{Batch, BatchError, Record};
 
 use crate::errors::{CleaningStop, LogFault};
 use crate::segment::{ReadAhead, ScanStop, Scanner, Segment};
-use crate::types::Offset;
+use ids::Offset;
 
 /// Says whether a cleaning is still wanted. Clones say the same.
 #[derive(Clone, Debug, Default)]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::checkpoint::{self, MetaProperties};
 use crate::errors::LogFault;
 use crate::files::{LogHost, read_if_there};
-use crate::types::DirectoryId;
+use ids::DirectoryId;
 
 const META_PROPERTIES: &str = "meta.properties";
 
@@ -116,7 +116,7 @@ pub(super) fn new_identity(
     let meta = MetaProperties {
         cluster_id: owner.cluster_id.clone(),
         node_id: owner.node_id,
-        directory_id: Some(DirectoryId(id)),
+        directory_id: Some(DirectoryId(ids::Uuid::from_bytes(id))),
     };
     let file = path.join(META_PROPERTIES);
     host::replace_file(
@@ -125,5 +125,5 @@ pub(super) fn new_identity(
         checkpoint::write_meta_properties(&meta).as_bytes(),
     )
     .map_err(LogFault::io("write", &file))?;
-    Ok(DirectoryId(id))
+    Ok(DirectoryId(ids::Uuid::from_bytes(id)))
 }

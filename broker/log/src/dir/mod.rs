@@ -15,7 +15,8 @@ use crate::checkpoint::{self, CleanShutdown, MetaProperties};
 use crate::errors::LogFault;
 use crate::files::{LogHost, read_if_there, read_text};
 use crate::recovery::Opening;
-use crate::types::{DirectoryId, Offset, TopicPartition};
+use crate::types::TopicPartition;
+use ids::{DirectoryId, Offset};
 
 pub use self::identity::{DirOwner, LogDirError};
 

@@ -15,7 +15,7 @@ use super::validate::{Origin, admit, check_size};
 use super::{EpochsFile, Identity, Log};
 use crate::errors::{AppendError, AppendRefusal, LogFault};
 use crate::producers::{InTransaction, SequencedBatch, replay};
-use crate::types::{LeaderEpoch, Offset};
+use ids::{LeaderEpoch, Offset};
 
 /// Around an append at the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

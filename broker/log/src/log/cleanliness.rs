@@ -3,7 +3,7 @@
 use host::WallMs;
 
 use crate::cleaner::Wanted;
-use crate::types::Offset;
+use ids::Offset;
 
 /// What the owner knows of the compaction of its log.
 #[derive(Debug, Default)]

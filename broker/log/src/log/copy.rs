@@ -19,7 +19,7 @@ use crate::files::{
 };
 use crate::producers::snapshot;
 use crate::segment::Segment;
-use crate::types::{Offset, TopicId};
+use ids::{Offset, TopicId};
 
 /// What the owner copies itself at most; its other logs wait meanwhile.
 const LAST_BIT_BYTES: u64 = 4 << 20;

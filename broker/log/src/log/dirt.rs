@@ -11,7 +11,7 @@ use super::append::SyncNeed;
 use super::cleanliness::Horizon;
 use crate::cleaner::{Cleaned, CleanerLimits, Cleaning, Order, Source, Tombstones, Wanted};
 use crate::errors::LogFault;
-use crate::types::Offset;
+use ids::Offset;
 
 /// Why a log is to be cleaned now; the more urgent, the greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

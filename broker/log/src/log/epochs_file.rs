@@ -10,7 +10,7 @@ use crate::checkpoint;
 use crate::epochs::{EpochChange, EpochHistory};
 use crate::errors::LogFault;
 use crate::files::{EPOCH_CHECKPOINT, write_whole};
-use crate::types::{LeaderEpoch, Offset};
+use ids::{LeaderEpoch, Offset};
 
 impl Log {
     /// Notes that this leader epoch begins at the log end (L-54). An epoch that is not newer than the latest changes

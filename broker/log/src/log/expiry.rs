@@ -7,7 +7,7 @@ use host::WallMs;
 use super::view::{Bounds, ReadView};
 use crate::errors::LogFault;
 use crate::segment::Segment;
-use crate::types::Offset;
+use ids::Offset;
 
 /// Why a segment may go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

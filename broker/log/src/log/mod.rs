@@ -41,7 +41,7 @@ use crate::files::{LogHost, PARTITION_METADATA, write_whole};
 use crate::producers::{Guards, Producers};
 use crate::segment::Segment;
 use crate::segment::seals::Seals;
-use crate::types::{LeaderEpoch, Offset, TopicId};
+use ids::{LeaderEpoch, Offset, TopicId};
 
 pub(crate) use self::active::{Active, AgeFrom};
 pub use self::append::{AppendOutcome, Appended, FollowerAppended, LeaderAppend, SyncNeed};

@@ -11,7 +11,7 @@ use super::{Log, Names};
 use crate::errors::{LogFault, ReadError};
 use crate::files::{DELETED, file_name, with_ending};
 use crate::segment::Segment;
-use crate::types::Offset;
+use ids::Offset;
 
 /// A segment that was deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]

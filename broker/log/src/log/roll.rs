@@ -9,7 +9,7 @@ use super::{Log, Names};
 use crate::errors::LogFault;
 use crate::joints;
 use crate::segment::{ReadAhead, Segment};
-use crate::types::Offset;
+use ids::Offset;
 
 /// Whether an append had to begin a new segment first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

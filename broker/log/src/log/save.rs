@@ -12,7 +12,7 @@ use std::sync::Arc;
 use super::{Identity, Log, SmallFiles};
 use crate::errors::LogFault;
 use crate::segment::{ReadAhead, ScanStop, Segment};
-use crate::types::Offset;
+use ids::Offset;
 
 /// So much is written at a time. No page of Linux is larger, and all lie at multiples of their size.
 const PIECE_BYTES: u64 = 2 << 20;

@@ -15,7 +15,7 @@ use super::Log;
 use super::syncs::Syncs;
 use crate::errors::LogFault;
 use crate::joints;
-use crate::types::Offset;
+use ids::Offset;
 
 /// Everything of a log that is written and not yet durable, up to one offset.
 #[must_use = "nothing is durable until the job has run"]

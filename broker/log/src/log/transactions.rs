@@ -6,7 +6,8 @@ use host::WallMs;
 
 use super::Log;
 use crate::producers::{Entrant, Guarded, Producer};
-use crate::types::{CoordinatorEpoch, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use crate::types::{CoordinatorEpoch, ProducerEpoch};
+use ids::{LeaderEpoch, Offset, ProducerId};
 
 /// A producer as a log remembers it (D-3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

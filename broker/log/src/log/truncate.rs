@@ -13,7 +13,7 @@ use crate::errors::{LogFault, ReadError};
 use crate::files::{file_name, parse_file_name, remove_if_there};
 use crate::producers::{Producers, replay_from};
 use crate::segment::{Segment, find_peak};
-use crate::types::Offset;
+use ids::Offset;
 
 impl Log {
     /// Removes everything from `end` on (F-23). An `end` at or behind the log end removes no record; one before the first

@@ -12,7 +12,7 @@ use wire::codec::{Codec, Folding};
 
 use crate::config::{LogConfig, StoredCompression, TimestampKind};
 use crate::errors::{AppendRefusal, RecordError, RecordFlaw};
-use crate::types::ProducerId;
+use ids::ProducerId;
 
 /// Who appends at the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -13,7 +13,7 @@ use super::validate::time_of;
 use crate::epochs::{EpochEnd, EpochHistory};
 use crate::errors::{LogFault, ReadError};
 use crate::segment::{Place, ReadAhead, ScanStop, Segment};
-use crate::types::{LeaderEpoch, Offset, ProducerId};
+use ids::{LeaderEpoch, Offset, ProducerId};
 
 /// The offsets that bound a log, as of one moment: `log_start ≤ last_stable ≤ high_watermark ≤ log_end`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

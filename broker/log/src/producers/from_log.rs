@@ -11,7 +11,8 @@ use super::recall::recall;
 use super::{Producers, TransactionEnd};
 use crate::errors::LogFault;
 use crate::segment::{AbortedEntry, ReadAhead, ScanStop, Segment};
-use crate::types::{CoordinatorEpoch, Offset, ProducerId};
+use crate::types::CoordinatorEpoch;
+use ids::{Offset, ProducerId};
 
 /// Tells the producers about all batches at or behind `from`; those at or behind `index_from` also fill the indexes of
 /// aborted transactions.

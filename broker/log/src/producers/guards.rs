@@ -13,7 +13,8 @@ use wire::batch::{BatchHeader, Marker};
 
 use super::Producers;
 use crate::errors::AppendRefusal;
-use crate::types::{CoordinatorEpoch, LeaderEpoch, ProducerEpoch, ProducerId};
+use crate::types::{CoordinatorEpoch, ProducerEpoch};
+use ids::{LeaderEpoch, ProducerId};
 
 /// What becomes of a producer's epoch at the end of a transaction (T-32).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,7 +14,8 @@ use host::WallMs;
 use wire::batch::BatchHeader;
 
 use crate::errors::AppendRefusal;
-use crate::types::{CoordinatorEpoch, Offset, ProducerEpoch, ProducerId};
+use crate::types::{CoordinatorEpoch, ProducerEpoch};
+use ids::{Offset, ProducerId};
 
 pub(crate) use self::from_log::{replay, replay_from};
 pub(crate) use self::guards::Guards;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::Producers;
 use crate::errors::LogFault;
 use crate::segment::{ReadAhead, ScanStop, Segment};
-use crate::types::Offset;
+use ids::Offset;
 
 /// How much of the log before the snapshot is looked at. Five batches of a client with its defaults have 80 KiB.
 const RECALLED_BYTES: u32 = 256 * 1024;

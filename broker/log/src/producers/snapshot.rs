@@ -12,7 +12,8 @@
 use std::collections::VecDeque;
 
 use super::{Producer, Producers, SequencedBatch, go_back};
-use crate::types::{CoordinatorEpoch, Offset, ProducerEpoch, ProducerId};
+use crate::types::{CoordinatorEpoch, ProducerEpoch};
+use ids::{Offset, ProducerId};
 
 /// Largest snapshot that is read: more than two million producers.
 pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 512 * 1024 * 1024;

@@ -8,7 +8,7 @@ use super::segments::Recovery;
 use crate::errors::LogFault;
 use crate::files::remove_if_there;
 use crate::segment::{FileSizes, ReadAhead, ScanStop, Segment};
-use crate::types::Offset;
+use ids::Offset;
 
 /// Where a scan may begin, and what is known up to there.
 struct ScanStart {

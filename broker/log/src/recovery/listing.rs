@@ -9,7 +9,7 @@ use crate::files::{CLEANED, DELETED, LogHost, file_name, parse_file_name, remove
 use crate::joints::JOINT;
 use crate::segment::FileSizes;
 use crate::segment::seals::{self, SEALS, Seals};
-use crate::types::Offset;
+use ids::Offset;
 
 /// What a partition's directory holds, once it is tidy.
 pub(super) struct Listing {

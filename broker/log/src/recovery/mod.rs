@@ -26,7 +26,7 @@ use crate::errors::LogFault;
 use crate::files::{EPOCH_CHECKPOINT, LogHost, PARTITION_METADATA, read_text};
 use crate::log::{Active, AgeFrom, Bounds, Log, LogParts, Names};
 use crate::segment::Segment;
-use crate::types::Offset;
+use ids::Offset;
 
 pub use self::report::{OpenReport, Opening, TailCut};
 

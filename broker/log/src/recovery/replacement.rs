@@ -17,7 +17,7 @@ use host::{OpenHow, PathEntry};
 use crate::errors::LogFault;
 use crate::files::{CLEANED, LogHost, SWAP, file_name, remove_if_there};
 use crate::segment::{ReadAhead, Scanner, Segment};
-use crate::types::Offset;
+use ids::Offset;
 
 /// Finishes or undoes it. Returns the files that were set aside, as they are called now; `None` if nothing was replaced.
 pub(super) fn settle(

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::types::Offset;
+use ids::Offset;
 
 /// What is known about a log before it is opened; [`crate::LogDir::opening`] gives it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

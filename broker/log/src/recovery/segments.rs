@@ -13,7 +13,7 @@ use crate::files::{LogHost, file_name, remove_if_there, with_ending};
 use crate::joints::JOINT;
 use crate::segment::seals::Seals;
 use crate::segment::{FileSizes, ReadAhead, ScanStop, Segment, find_end};
-use crate::types::{LeaderEpoch, Offset};
+use ids::{LeaderEpoch, Offset};
 
 /// A log that is being opened.
 pub(super) struct Recovery<'a> {

@@ -13,7 +13,7 @@ use crate::files::{file_name, remove_if_there};
 use crate::log::{EpochsFile, read_snapshot, write_epochs};
 use crate::producers::{Producers, replay_from};
 use crate::segment::Segment;
-use crate::types::Offset;
+use ids::Offset;
 
 impl Recovery<'_> {
     /// L-19, L-20: a log that ends before its own start begins anew there.

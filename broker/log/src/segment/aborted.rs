@@ -13,7 +13,7 @@ use host::File;
 
 use crate::errors::LogFault;
 use crate::files::LazyFile;
-use crate::types::{Offset, ProducerId};
+use ids::{Offset, ProducerId};
 
 const ENTRY_BYTES: usize = 34;
 /// Entries that a lookup reads at a time.

@@ -25,7 +25,7 @@ use self::index::{Index, OffsetEntry, TimeEntry};
 use self::scan::Located;
 use crate::errors::LogFault;
 use crate::files::{LazyFile, file_name, remove_if_there, with_ending};
-use crate::types::Offset;
+use ids::Offset;
 
 pub(crate) use self::aborted::AbortedEntry;
 pub(crate) use self::scan::{ReadAhead, ScanStop, Scanner};

@@ -10,7 +10,7 @@ use host::File;
 use wire::batch::{Batch, BatchError, BatchHeader, HEADER_SIZE};
 
 use crate::errors::LogFault;
-use crate::types::Offset;
+use ids::Offset;
 
 /// How far ahead of what is asked for the file is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -18,7 +18,7 @@ use super::Segment;
 use super::aborted::Seal;
 use crate::errors::LogFault;
 use crate::files::{LogHost, read_text, remove_if_there, write_whole};
-use crate::types::Offset;
+use ids::Offset;
 
 /// The name of the file.
 pub(crate) const SEALS: &str = "txnindex-checkpoint";

@@ -9,7 +9,7 @@ use super::index::{Entry, OffsetEntry, TimeEntry};
 use super::{FileSizes, Segment, lazy};
 use crate::errors::LogFault;
 use crate::files::{CLEANED, LazyFile};
-use crate::types::Offset;
+use ids::Offset;
 
 impl Segment {
     /// An empty one for a cleaning to write.

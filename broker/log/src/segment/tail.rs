@@ -3,7 +3,7 @@
 use super::scan::ReadAhead;
 use super::{Segment, TimePeak};
 use crate::errors::LogFault;
-use crate::types::Offset;
+use ids::Offset;
 
 /// Where the last segment of a cleanly closed log ends; `None` if it is not as it was closed.
 pub(crate) fn find_end(segment: &Segment) -> Result<Option<Offset>, LogFault> {

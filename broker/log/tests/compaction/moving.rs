@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use host::{Disk, SimDisk};
+use ids::Offset;
 use partition_log::{
-    AppendOutcome, DirOwner, Glance, Log, LogCopy, LogDir, LogFault, Offset, PartitionDir, TopicPartition,
+    AppendOutcome, DirOwner, Glance, Log, LogCopy, LogDir, LogFault, PartitionDir, TopicPartition,
 };
 
 use crate::crashes::dirty;

@@ -1,8 +1,8 @@
 //! What stays of a log, and when it is cleaned (L-35 to L-41).
 
+use ids::{LeaderEpoch, Offset};
 use partition_log::{
-    AppendOutcome, CleaningStop, CleanupPolicy, Due, LeaderEpoch, LogConfig, Offset, Opening, Progress,
-    TimestampKind, Tombstones,
+    AppendOutcome, CleaningStop, CleanupPolicy, Due, LogConfig, Opening, Progress, TimestampKind, Tombstones,
 };
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;

@@ -3,7 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use host::{Disk, OpenHow, WallMs};
-use partition_log::{CleaningStop, CleanupPolicy, LeaderEpoch, LogConfig, LogFault, Offset, Tombstones};
+use ids::{LeaderEpoch, Offset};
+use partition_log::{CleaningStop, CleanupPolicy, LogConfig, LogFault, Tombstones};
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
 

@@ -1,6 +1,7 @@
 //! What compaction does to transactions and their markers (L-39).
 
-use partition_log::{Log, Offset, Opening};
+use ids::Offset;
+use partition_log::{Log, Opening};
 
 use crate::support::{NOW, append, files, recovering, reopen};
 use crate::table::*;

@@ -10,16 +10,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use host::{Disk, SeededEntropy, SimDisk, WallMs};
+use ids::{LeaderEpoch, Offset, TopicId};
 use partition_log::{
-    AppendError, AppendRefusal, Appended, FirstBatch, LeaderAppend, LeaderEpoch, Log, LogConfig, LogHost,
-    Offset, OpenReport, Opening, Origin, ReadView, TopicId,
+    AppendError, AppendRefusal, Appended, FirstBatch, LeaderAppend, Log, LogConfig, LogHost, OpenReport,
+    Opening, Origin, ReadView,
 };
 use wire::batch::{Batch, BatchBuilder, Batches, ProducerState};
 use wire::codec::Codec;
 
 /// Monday morning, in the tests.
 pub const NOW: WallMs = WallMs(1_700_000_000_000);
-pub const TOPIC: TopicId = TopicId([7; 16]);
+pub const TOPIC: TopicId = TopicId(ids::Uuid::from_bytes([7; 16]));
 
 pub fn host_on(disk: impl Disk) -> LogHost {
     LogHost {

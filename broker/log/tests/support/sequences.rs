@@ -1,6 +1,7 @@
 //! The law that an idempotent producer relies on, over whatever it sends again (T-1 to T-3).
 
-use partition_log::{AppendOutcome, LogConfig, Offset};
+use ids::Offset;
+use partition_log::{AppendOutcome, LogConfig};
 use proptest::prelude::*;
 
 use super::{append, batches, fresh, sequenced};

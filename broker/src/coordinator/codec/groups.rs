@@ -8,8 +8,6 @@ use wire::internal::{
     self, GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue, RecordKey,
 };
 
-use crate::seam;
-
 /// How offsets are written; with an explicit end only this older version has a place for it.
 const OFFSET_VERSION: i16 = 4;
 const OFFSET_VERSION_WITH_END: i16 = 1;
@@ -95,7 +93,7 @@ fn offset_to_wire(value: &OffsetValue) -> OffsetCommitValue {
         metadata: value.metadata.clone(),
         commit_timestamp: value.committed_ms,
         expire_timestamp: value.expires_ms.unwrap_or(NONE),
-        topic_id: value.topic.map_or(wire::Uuid::ZERO, seam::topic_to_wire),
+        topic_id: value.topic.map_or(ids::Uuid::ZERO, |topic| topic.0),
     }
 }
 
@@ -106,9 +104,7 @@ fn offset_from_wire(value: OffsetCommitValue) -> OffsetValue {
         metadata: value.metadata,
         committed_ms: value.commit_timestamp,
         expires_ms: Some(value.expire_timestamp).filter(|time| *time != NONE),
-        topic: Some(value.topic_id)
-            .filter(|id| !id.is_zero())
-            .map(seam::topic_from_wire),
+        topic: Some(value.topic_id).filter(|id| !id.is_zero()).map(ids::TopicId),
     }
 }
 
@@ -165,8 +161,7 @@ fn group_from_wire(value: GroupMetadataValue) -> GroupValue {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
-    use metadata::ids::TopicId;
-    use metadata::uuid::Uuid;
+    use ids::{TopicId, Uuid};
 
     fn both_ways(record: Record) {
         let (key, value) = encode(&record).unwrap();

@@ -2,12 +2,12 @@
 
 use broker_core::transaction::{Producer, Record, State, Transaction, Version};
 use bytes::Bytes;
-use metadata::ids::ProducerId;
+use ids::ProducerId;
 use wire::internal::transaction_log::PartitionsSchema;
 use wire::internal::{self, RecordKey, TransactionLogKey, TransactionLogValue};
 use wire::{DecodeError, EncodeError};
 
-use crate::seam;
+use crate::convert;
 
 /// "None", for ids and times.
 const NONE: i64 = -1;
@@ -48,7 +48,12 @@ pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Result<Record,
 
 fn to_wire(value: &Transaction) -> TransactionLogValue {
     let topic = |(topic, partition_ids)| PartitionsSchema { topic, partition_ids };
-    let partitions = || seam::by_topic(&value.partitions).into_iter().map(topic).collect();
+    let partitions = || {
+        convert::by_topic(&value.partitions)
+            .into_iter()
+            .map(topic)
+            .collect()
+    };
     let status = (0..).zip(State::ALL).find(|(_, state)| *state == value.state);
     TransactionLogValue {
         producer_id: value.producer.id.0,
@@ -86,7 +91,7 @@ fn from_wire(value: TransactionLogValue) -> Result<Transaction, i8> {
         timeout_ms: value.transaction_timeout_ms,
         state: *state.ok_or(status)?,
         partitions: topics
-            .flat_map(|topic| seam::of_topic(&topic.topic, &topic.partition_ids))
+            .flat_map(|topic| convert::of_topic(&topic.topic, &topic.partition_ids))
             .collect(),
         started_ms: given(value.transaction_start_timestamp_ms),
         updated_ms: value.transaction_last_update_timestamp_ms,

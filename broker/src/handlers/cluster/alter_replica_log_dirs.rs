@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use ids::{PartitionId, PartitionIndex};
 use metadata::access::Operation;
-use metadata::ids::{PartitionId, PartitionIndex};
 use metadata::image::Image;
 use partition_log::LogDir;
 use wire::ErrorCode;

@@ -2,13 +2,14 @@
 //!
 //! Must not: answer from a controller that is not active; it knows nothing of the others.
 
+use ids::Uuid;
 use metadata::access::Operation;
 use millrace_proto::v1;
+use wire::ErrorCode;
 use wire::messages::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, Listener, Node, ReplicaState, ResponsePartitionData,
     ResponseTopicData,
 };
-use wire::{ErrorCode, Uuid};
 
 use crate::controllers::status;
 use crate::errors;

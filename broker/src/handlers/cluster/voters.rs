@@ -4,13 +4,14 @@
 
 use std::time::Duration;
 
+use ids::Uuid;
 use metadata::access::Operation;
 use millrace_proto::v1::{ChangeVoterRequest, VoterChange};
+use wire::ErrorCode;
 use wire::messages::{
     AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse,
     UnregisterControllerRequest, UnregisterControllerResponse,
 };
-use wire::{ErrorCode, Uuid};
 
 use crate::errors;
 use crate::handlers::call::{Call, Refusable};

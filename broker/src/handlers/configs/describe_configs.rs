@@ -4,12 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ids::BrokerId;
 use metadata::access::Operation;
 use metadata::config::{
     Effective, Layer, Layers, Source, ValueType, describe_broker, describe_cluster_default, describe_group,
     describe_subscription, describe_topic,
 };
-use metadata::ids::BrokerId;
 use metadata::record::ConfigResource;
 use wire::ErrorCode;
 use wire::messages::describe_configs::{

@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ids::BrokerId;
 use metadata::access::{self, CLUSTER_NAME, ResourceType};
 use metadata::config::{cordoned_among, match_patterns};
-use metadata::ids::BrokerId;
 use metadata::moves::CORDONED;
 use metadata::record::ConfigResource;
 use millrace_proto::v1;

@@ -128,9 +128,7 @@ fn failed(key: &str, error_code: ErrorCode, message: &str) -> Coordinator {
 fn is_share_key(key: &str) -> bool {
     let mut parts = key.rsplitn(3, ':');
     let partition = parts.next().is_some_and(|text| text.parse::<i32>().is_ok());
-    let topic = parts
-        .next()
-        .is_some_and(|text| text.parse::<wire::Uuid>().is_ok());
+    let topic = parts.next().is_some_and(|text| text.parse::<ids::Uuid>().is_ok());
     partition && topic && parts.next().is_some_and(|group| !group.is_empty())
 }
 

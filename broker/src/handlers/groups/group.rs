@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use broker_core::coordinator::{self, Kind};
 use broker_core::group::{Client, Refusal, Reply, Request};
 use bytes::Bytes;
+use ids::Uuid;
 use metadata::access::{Operation, ResourceType};
 use metadata::image::Topic;
-use wire::{ErrorCode, Uuid};
+use wire::ErrorCode;
 
 use crate::errors;
 use crate::handlers::call::Call;
-use crate::seam;
 
 /// Whether the client may do something to a group.
 pub fn may(call: &Call, operation: Operation, group: &str) -> bool {
@@ -64,7 +64,7 @@ pub fn kept(bytes: &Bytes) -> Bytes {
 /// A topic by its name, or by its id where the version has ids.
 pub fn topic<'a>(call: &'a Call, name: &str, id: Uuid, has_ids: bool) -> Option<&'a Topic> {
     let found = if has_ids {
-        call.image.topics.get(&seam::topic_from_wire(id))
+        call.image.topics.get(&ids::TopicId(id))
     } else {
         call.image.topic_named(name)
     };

@@ -3,8 +3,8 @@
 //! Must not: know the members of a group.
 
 use broker_core::group::{Join, JoinAbilities, Joined, MemberId, NotJoined, Protocol, Reply, Request};
+use ids::Uuid;
 use metadata::access::Operation;
-use metadata::uuid::Uuid;
 use wire::ErrorCode;
 use wire::messages::join_group::{JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember};
 

@@ -6,12 +6,13 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use broker_core::group::{Commit, CommittedOffset, Generation, Refusal, Reply, Request};
+use ids::Uuid;
 use metadata::access::{Operation, ResourceType};
+use wire::ErrorCode;
 use wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
-use wire::{ErrorCode, Uuid};
 
 use super::group;
 use crate::errors;

@@ -5,17 +5,17 @@
 use std::collections::BTreeMap;
 
 use broker_core::group::{Fetch, FetchTopic, FetchedTopic, OffsetValue, Reply, Request, Stability};
+use ids::Uuid;
 use metadata::access::{Operation, ResourceType};
+use wire::ErrorCode;
 use wire::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponse,
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
     OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
-use wire::{ErrorCode, Uuid};
 
 use super::group;
 use crate::handlers::call::{Call, Refusable};
-use crate::seam;
 
 /// First version with several groups.
 const SEVERAL_FROM: i16 = 8;
@@ -141,10 +141,7 @@ fn everything(call: &Call, mut topic: FetchedTopic) -> Option<OffsetFetchRespons
     if topic.partitions.is_empty() {
         return None;
     }
-    let (name, id) = (
-        topic.name.as_str().to_owned(),
-        now.map(|now| seam::topic_to_wire(now.id)),
-    );
+    let (name, id) = (topic.name.as_str().to_owned(), now.map(|now| now.id.0));
     if WITH_IDS <= call.version.0 && id.is_none() {
         return None;
     }

@@ -5,8 +5,8 @@
 use broker_core::coordinator::{self, Kind};
 use broker_core::group::{Commit, CommittedOffset, Refusal, Request, Staging};
 use broker_core::transaction::{Guard, Producer, Version};
+use ids::ProducerId;
 use metadata::access::{Operation, ResourceType};
-use metadata::ids::ProducerId;
 use wire::ErrorCode;
 use wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,

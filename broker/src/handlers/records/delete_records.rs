@@ -5,9 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::time::Moment;
+use ids::{Moment, PartitionId, PartitionIndex};
 use metadata::access::{Operation, ResourceType};
-use metadata::ids::{PartitionId, PartitionIndex};
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 use wire::messages::delete_records::{

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::fetch::{Bound, Budget, Isolation, Origin, Outcome, Reader, Sizes};
-use broker_core::offsets::{LogStart, Offset};
+use broker_core::offsets::LogStart;
 use broker_core::session::{
     Ask, Context, Listing, Naming, PartitionKey, ReaderKind, Request, TopicKey, Wanted,
 };
-use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionIndex};
+use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use tokio::sync::Notify;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use wire::{ErrorCode, RequestHeader};
@@ -26,7 +26,6 @@ use crate::errors;
 use crate::handlers::answer::{Answer, Begun, at_work, in_millis, metered};
 use crate::handlers::call::{Call, Refusable};
 use crate::metrics::{AskedBy, WaitCount};
-use crate::seam;
 use crate::storage::hosted::Hosted;
 use crate::storage::waiting_fetches::Looked;
 
@@ -163,11 +162,11 @@ fn reader(v: i16, request: &FetchRequest) -> Reader {
     }
 }
 
-fn topic_key(v: i16, name: &str, id: wire::Uuid) -> TopicKey {
+fn topic_key(v: i16, name: &str, id: ids::Uuid) -> TopicKey {
     if v < WITH_IDS {
         TopicKey::Name(name.into())
     } else {
-        TopicKey::Id(seam::topic_from_wire(id))
+        TopicKey::Id(ids::TopicId(id))
     }
 }
 

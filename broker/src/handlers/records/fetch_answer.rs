@@ -9,7 +9,7 @@ use std::time::Duration;
 use broker_core::hints;
 use broker_core::session::{Answered, Notice, PartitionKey, Records as HasRecords, SessionId, TopicKey};
 use bytes::Bytes;
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 use partition_log::AbortedTransaction as Aborted;
 use wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch,
@@ -22,7 +22,6 @@ use crate::handlers::answer::{Answer, in_millis};
 use crate::handlers::call::Call;
 use crate::metrics::AskedBy;
 use crate::net::response::{FileSlice, Response};
-use crate::seam;
 
 /// First version whose clients take leader hints.
 const WITH_HINTS: i16 = 16;
@@ -120,7 +119,7 @@ fn of_topic(key: &TopicKey) -> FetchableTopicResponse {
             ..Default::default()
         },
         TopicKey::Id(id) => FetchableTopicResponse {
-            topic_id: seam::topic_to_wire(*id),
+            topic_id: id.0,
             ..Default::default()
         },
     }

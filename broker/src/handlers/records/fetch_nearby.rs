@@ -4,12 +4,11 @@
 
 use broker_core::fetch::Reader;
 use broker_core::hints;
-use broker_core::offsets::Offset;
+use ids::{BrokerId, Offset};
 use metadata::config::ReplicaSelector;
-use metadata::ids::BrokerId;
 
+use crate::convert;
 use crate::handlers::call::Call;
-use crate::seam;
 use crate::storage::hosted::Hosted;
 
 /// What a request has to do with racks.
@@ -43,7 +42,7 @@ impl Nearby {
             hints::leader_endpoint(&call.image, broker, &call.listener)
                 .is_some_and(|(_, there)| there == Some(rack))
         };
-        let (seen, start) = (hosted.seen.load(), seam::facts(hosted.log.bounds()).start);
+        let (seen, start) = (hosted.seen.load(), convert::facts(hosted.log.bounds()).start);
         let followers = hosted.followers.lock();
         followers.preferred(&seen.assignment, from, start, is_near)
     }

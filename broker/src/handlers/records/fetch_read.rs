@@ -8,11 +8,11 @@ use std::sync::Arc;
 use broker_core::fetch::{
     self, Allowance, Bound, Budget, Claim, FetchRefusal, Isolation, LeaderHint, Reader, Sizes,
 };
-use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart, Offset};
+use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart};
 use broker_core::replica::FollowerFetch;
 use broker_core::session::{PartitionKey, ReaderKind, SessionId, TopicKey, Wanted};
+use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
 use metadata::access::Operation;
-use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Topic;
 use partition_log::{AbortedTransaction, FileSlice, FirstBatch};
 use wire::ErrorCode;
@@ -20,7 +20,6 @@ use wire::ErrorCode;
 use super::fetch_nearby::Nearby;
 use crate::errors;
 use crate::handlers::call::Call;
-use crate::seam;
 use crate::storage::event::Event;
 use crate::storage::hosted::{Hosted, NotHere};
 use crate::storage::waiting_fetches::Looked;
@@ -228,9 +227,7 @@ pub fn read(
     };
     if wanted.offset < upto {
         let limit = u32::try_from(limit).unwrap_or(u32::MAX);
-        let slice = hosted
-            .log
-            .read(seam::to_log(wanted.offset), seam::to_log(upto), limit, first);
+        let slice = hosted.log.read(wanted.offset, upto, limit, first);
         read.slice = slice.map_err(|error| Failure {
             broken: Some(Arc::clone(&hosted)),
             ..Failure::plain(errors::of_read(&error))
@@ -301,10 +298,10 @@ fn unread(hosted: &Arc<Hosted>, looked: Looked, leader_epoch: LeaderEpoch) -> Re
         hosted: Arc::clone(hosted),
         looked,
         leader_epoch,
-        watermark: HighWatermark(seam::to_core(bounds.high_watermark)),
-        last_stable: seam::to_core(bounds.last_stable),
-        log_start: LogStart(seam::to_core(bounds.log_start)),
-        log_end: LogEnd(seam::to_core(bounds.log_end)),
+        watermark: HighWatermark(bounds.high_watermark),
+        last_stable: bounds.last_stable,
+        log_start: LogStart(bounds.log_start),
+        log_end: LogEnd(bounds.log_end),
         slice: None,
         diverging: None,
         preferred: None,
@@ -321,20 +318,15 @@ fn aborted(
     let Some(slice) = slice else {
         return Ok(Vec::new());
     };
-    let found = hosted
-        .log
-        .aborted_in(slice, seam::to_log(from), seam::to_log(upto));
+    let found = hosted.log.aborted_in(slice, from, upto);
     found.map_err(|fault| Failure::plain(errors::of_fault(&fault)))
 }
 
 /// Where an epoch ended in this log (L-51).
 pub fn epoch_end(hosted: &Hosted, epoch: LeaderEpoch) -> Option<EpochEnd> {
-    match hosted.log.end_offset_for_epoch(seam::epoch_to_log(epoch)) {
+    match hosted.log.end_offset_for_epoch(epoch) {
         partition_log::EpochEnd::Undefined => None,
-        partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd {
-            epoch: seam::epoch_to_core(epoch),
-            end: seam::to_core(end),
-        }),
+        partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd { epoch, end }),
     }
 }
 

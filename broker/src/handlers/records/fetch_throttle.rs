@@ -1,8 +1,7 @@
 //! A follower's fetch under this leader's throttle: what is beyond it gives no records, and ends no wait (F-16).
 
 use broker_core::fetch::Reader;
-use broker_core::offsets::Offset;
-use metadata::ids::BrokerId;
+use ids::{BrokerId, Offset};
 
 use super::fetch_read::Read;
 use crate::handlers::call::Call;

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use broker_core::fetch::{self, LeaderHint};
 use broker_core::replica::Serving;
+use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use metadata::access::{Operation, ResourceType};
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex};
-use partition_log::{Offset, TimestampedOffset};
+use partition_log::TimestampedOffset;
 use wire::ErrorCode;
 use wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
@@ -18,7 +18,6 @@ use wire::messages::list_offsets::{
 use crate::errors;
 use crate::handlers::call::{Call, Refusable};
 use crate::handlers::partitions;
-use crate::seam;
 use crate::storage::hosted::{Hosted, Seen};
 
 const CONSUMER: i32 = -1;
@@ -195,7 +194,7 @@ fn offset(hosted: &Hosted, seen: &Seen, asked: Asked) -> Result<ListOffsetsParti
     // Until the watermark has reached the leadership's start, nobody knows where the committed log ends (L-49).
     let not_settled = match seen.view.serving {
         Serving::Leader { epoch_start, .. } => {
-            asked.replica == CONSUMER && bounds.high_watermark < seam::to_log(epoch_start.0)
+            asked.replica == CONSUMER && bounds.high_watermark < epoch_start.0
         }
         _ => false,
     };

@@ -4,8 +4,8 @@
 
 use broker_core::fetch::{self, LeaderHint};
 use broker_core::replica::Serving;
+use ids::{LeaderEpoch, PartitionId, PartitionIndex};
 use metadata::access::{Operation, ResourceType};
-use metadata::ids::{LeaderEpoch, PartitionId, PartitionIndex};
 use wire::ErrorCode;
 use wire::messages::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderPartition,

@@ -9,13 +9,11 @@ use std::time::Duration;
 
 use broker_core::hints::{self, Arrival};
 use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
-use broker_core::time::Moment;
 use futures::FutureExt;
-use host::Monotonic;
+use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex};
 use metadata::access::{Operation, ResourceType};
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex};
 use metadata::image::Topic;
-use partition_log::{Guard, InTransaction, Offset, Origin, ProduceVersionLimits, check_payload};
+use partition_log::{Guard, InTransaction, Origin, ProduceVersionLimits, check_payload};
 use smallvec::{SmallVec, smallvec};
 use tokio::sync::oneshot;
 use wire::batch::{Batch, BatchHeader};
@@ -32,7 +30,6 @@ use crate::handlers::call::{Call, Refusable};
 use crate::handlers::partitions;
 use crate::handlers::topic_names;
 use crate::metrics::Appending;
-use crate::seam;
 use crate::storage::event::{Event, Wish};
 use crate::storage::hosted::NotHere;
 use crate::storage::ticket::{PartState, Ticket};
@@ -67,7 +64,7 @@ struct Sorted {
     /// The places of the ticket that are not appended for their transaction's sake.
     unguarded: BTreeMap<usize, ErrorCode>,
     /// When its batches went to their lanes.
-    dispatched: Monotonic,
+    dispatched: Moment,
 }
 
 /// Starts a request: its batches are in their logs, or on their way to their lanes, when this returns.
@@ -214,7 +211,7 @@ fn dispatch(
 /// The topic that a request names.
 fn known_topic<'a>(call: &'a Call, topic: &TopicProduceData) -> Option<&'a Arc<Topic>> {
     if WITH_IDS <= call.version.0 {
-        call.image.topics.get(&seam::topic_from_wire(topic.topic_id))
+        call.image.topics.get(&ids::TopicId(topic.topic_id))
     } else {
         call.image.topic_named(&topic.name)
     }
@@ -257,7 +254,7 @@ fn sort(call: &Call, request: &ProduceRequest) -> (Sorted, Work) {
     let mut work: Work = Vec::new();
     let mut topics: Vec<(TopicProduceData, Parts)> = Vec::new();
     // A request may name thousands: looking each up among those before it would take minutes.
-    let mut known: BTreeMap<(&str, wire::Uuid), usize> = BTreeMap::new();
+    let mut known: BTreeMap<(&str, ids::Uuid), usize> = BTreeMap::new();
     let mut named: BTreeMap<(usize, i32), usize> = BTreeMap::new();
     // Of each of `topics`.
     let mut is_open: SmallVec<[bool; 8]> = SmallVec::new();
@@ -312,7 +309,7 @@ fn sort(call: &Call, request: &ProduceRequest) -> (Sorted, Work) {
         acks,
         time: Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0)),
         unguarded: BTreeMap::new(),
-        dispatched: Monotonic::default(),
+        dispatched: Moment::default(),
     };
     (sorted, work)
 }
@@ -553,7 +550,7 @@ impl Refusable for ProduceRequest {
         if self.acks == 0 {
             return None;
         }
-        let mut by_topic: BTreeMap<(&str, wire::Uuid), Vec<i32>> = BTreeMap::new();
+        let mut by_topic: BTreeMap<(&str, ids::Uuid), Vec<i32>> = BTreeMap::new();
         for topic in &self.topic_data {
             let indexes = by_topic.entry((&topic.name, topic.topic_id)).or_default();
             indexes.extend(topic.partition_data.iter().map(|partition| partition.index));

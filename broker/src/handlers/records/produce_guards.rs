@@ -3,7 +3,7 @@
 //! Must not: append.
 
 use broker_core::transaction::{Producer, Version};
-use metadata::ids::{PartitionId, ProducerId};
+use ids::{PartitionId, ProducerId};
 use partition_log::Guard;
 use wire::ErrorCode;
 use wire::batch::Batch;

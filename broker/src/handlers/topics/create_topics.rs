@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use ids::Uuid;
 use metadata::access::{Operation, ResourceType};
 use metadata::config::{Layer, Layers, describe_topic};
 use metadata::record::ConfigResource;
@@ -11,7 +12,7 @@ use millrace_proto::v1;
 use wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
 };
-use wire::{ApiVersion, ErrorCode, Uuid};
+use wire::{ApiVersion, ErrorCode};
 
 use crate::errors;
 use crate::handlers::call::{Call, Refusable};

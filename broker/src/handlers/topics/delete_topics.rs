@@ -4,9 +4,10 @@
 
 use std::collections::BTreeMap;
 
+use ids::Uuid;
 use millrace_proto::v1;
 use wire::messages::delete_topics::{DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse};
-use wire::{ApiVersion, ErrorCode, Uuid};
+use wire::{ApiVersion, ErrorCode};
 
 use crate::errors;
 use crate::handlers::call::{Call, Refusable};

@@ -16,7 +16,6 @@ use crate::handlers::call::{Call, Refusable};
 use crate::handlers::operations;
 use crate::handlers::partitions::{self, KnowsListenerErrors, Leadership};
 use crate::handlers::topic_names;
-use crate::seam;
 
 /// Answers the request.
 pub fn answer(call: &Call, request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
@@ -125,7 +124,7 @@ fn of_topic(
     DescribeTopicPartitionsResponseTopic {
         error_code: ErrorCode::NONE,
         name: Some(topic.name.clone()),
-        topic_id: seam::topic_to_wire(topic.id),
+        topic_id: topic.id.0,
         is_internal: topic_names::is_internal(&topic.name),
         partitions,
         topic_authorized_operations: operations::of(call, ResourceType::Topic, &topic.name),

@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ids::BrokerId;
 use metadata::access::Operation;
-use metadata::ids::BrokerId;
 use metadata::image::Topic;
 use wire::ErrorCode;
 use wire::messages::list_partition_reassignments::{

@@ -4,22 +4,20 @@
 
 use std::collections::BTreeSet;
 
+use ids::{TopicId, Uuid};
 use metadata::access::{Operation, ResourceType};
-use metadata::ids::TopicId;
 use metadata::image::{Partition, Topic};
-use metadata::uuid::Uuid as Id;
+use wire::ErrorCode;
 use wire::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
     MetadataResponsePartition, MetadataResponseTopic,
 };
-use wire::{ErrorCode, Uuid};
 
 use super::auto_create;
 use crate::handlers::call::{Call, Refusable};
 use crate::handlers::operations;
 use crate::handlers::partitions::{self, KnowsListenerErrors, Leadership};
 use crate::handlers::topic_names;
-use crate::seam;
 
 /// Answers the request.
 pub fn answer(call: &Call, request: &MetadataRequest) -> MetadataResponse {
@@ -117,7 +115,7 @@ fn by_id(
         ..Default::default()
     };
     ids.into_iter()
-        .map(|id| match call.image.topics.get(&TopicId(Id::from_bytes(id.0))) {
+        .map(|id| match call.image.topics.get(&TopicId(id)) {
             Some(topic) if call.may(Operation::Describe, ResourceType::Topic, &topic.name) => {
                 described(call, request, topic)
             }
@@ -213,7 +211,7 @@ fn described(call: &Call, request: &MetadataRequest, topic: &Topic) -> MetadataR
     MetadataResponseTopic {
         error_code: ErrorCode::NONE,
         name: Some(topic.name.clone()),
-        topic_id: seam::topic_to_wire(topic.id),
+        topic_id: topic.id.0,
         is_internal: topic_names::is_internal(&topic.name),
         partitions: topic
             .partitions

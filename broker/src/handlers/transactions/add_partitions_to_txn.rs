@@ -13,9 +13,9 @@ use wire::messages::add_partitions_to_txn::{
 };
 
 use super::transaction;
+use crate::convert;
 use crate::handlers::call::{Call, Refusable};
 use crate::handlers::{partitions, topic_names};
-use crate::seam;
 use crate::transactions::verify;
 
 /// First version that knows PRODUCER_FENCED.
@@ -62,7 +62,7 @@ async fn one(call: &Call, asked: &AddPartitionsToTxnTransaction) -> AddPartition
         let add = Add {
             producer: transaction::producer(asked.producer_id, asked.producer_epoch),
             partitions: topics
-                .flat_map(|topic| seam::of_topic(&topic.name, &topic.partitions))
+                .flat_map(|topic| convert::of_topic(&topic.name, &topic.partitions))
                 .collect(),
             adding: match (asked.verify_only, OF_BROKERS <= call.version.0) {
                 (true, _) => Adding::VerifiesOnly,

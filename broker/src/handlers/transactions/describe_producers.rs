@@ -1,7 +1,7 @@
 //! DescribeProducers (D-3): what a replica here, leading or not, remembers of those who wrote to it.
 
+use ids::{PartitionId, PartitionIndex};
 use metadata::access::Operation;
-use metadata::ids::{PartitionId, PartitionIndex};
 use metadata::image::Topic;
 use partition_log::ActiveProducer;
 use tokio::sync::oneshot;

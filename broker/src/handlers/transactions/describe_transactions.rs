@@ -11,7 +11,7 @@ use wire::messages::describe_transactions::{
 
 use super::transaction;
 use crate::handlers::call::{Call, Refusable};
-use crate::{errors, seam};
+use crate::{convert, errors};
 
 /// Answers the request.
 pub async fn answer(call: Call, request: DescribeTransactionsRequest) -> DescribeTransactionsResponse {
@@ -30,7 +30,7 @@ async fn one(call: &Call, id: &str) -> Result<TransactionState, ErrorCode> {
     else {
         return Err(errors::CRASHED);
     };
-    let topics = seam::by_topic(&held.partitions).into_iter();
+    let topics = convert::by_topic(&held.partitions).into_iter();
     let topics = topics.filter(|(topic, _)| call.might(Operation::Describe, ResourceType::Topic, topic));
     Ok(TransactionState {
         error_code: ErrorCode::NONE,

@@ -3,8 +3,8 @@
 //! Must not: differ by API; what does is in the handler.
 
 use broker_core::transaction::{Answer, Producer, Request, TransactionalId};
+use ids::ProducerId;
 use metadata::access::{Operation, ResourceType};
-use metadata::ids::ProducerId;
 use wire::ErrorCode;
 
 use crate::errors;

@@ -2,8 +2,8 @@
 
 use broker_core::transaction::{Decision, Marker, Version};
 use futures::future::join_all;
+use ids::LeaderEpoch;
 use metadata::access::Operation;
-use metadata::ids::LeaderEpoch;
 use wire::ErrorCode;
 use wire::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopic,
@@ -11,8 +11,8 @@ use wire::messages::write_txn_markers::{
 };
 
 use super::transaction;
+use crate::convert;
 use crate::handlers::call::{Call, Refusable};
-use crate::seam;
 use crate::transactions::markers;
 
 /// Answers the request.
@@ -35,7 +35,7 @@ async fn one(call: &Call, asked: &WritableTxnMarker) -> WritableTxnMarkerResult 
     };
     let topics = asked.topics.iter();
     let partitions: Vec<_> = topics
-        .flat_map(|topic| seam::of_topic(&topic.name, &topic.partition_indexes))
+        .flat_map(|topic| convert::of_topic(&topic.name, &topic.partition_indexes))
         .collect();
     result(
         asked,

@@ -7,12 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use broker_core::lifecycle::CleanStop;
-use partition_log::{CleanShutdown, LogDir, LogFault, Offset, TopicPartition};
+use ids::Offset;
+use partition_log::{CleanShutdown, LogDir, LogFault, TopicPartition};
 
 use super::Dirs;
 use super::directory::DirIndex;
 use super::marks::Marks;
-use crate::seam;
+use crate::convert;
 use crate::storage::recovery::RecoveryProgress;
 
 /// How often recovery points are written while logs are being recovered.
@@ -37,7 +38,7 @@ impl Dirs {
                 dir.log_dir
                     .lock()
                     .clean_shutdown()
-                    .and_then(seam::clean_stop_to_core)
+                    .and_then(convert::clean_stop_to_core)
             })
             .collect();
         let marks = marks?;
@@ -252,7 +253,7 @@ impl Dirs {
         let (failed, missing) = (self.failed(), self.missing.lock().clone());
         let unopened = self.unopened();
         let mark = match self.misplaced.lock().is_empty() {
-            true => seam::clean_stop_to_log(stop),
+            true => convert::clean_stop_to_log(stop),
             false => CleanShutdown::default(),
         };
         let mut all = Ok(());

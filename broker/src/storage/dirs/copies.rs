@@ -11,7 +11,6 @@ use host::WallMs;
 use partition_log::{Glance, LogHost, TopicPartition};
 
 use super::directory::DirIndex;
-use crate::seam;
 
 const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
@@ -120,7 +119,7 @@ impl fmt::Display for Copy {
         let unknown = || "unknown".to_owned();
         let log_end = log_end.map_or_else(unknown, |end| end.0.to_string());
         let written = modified.map_or_else(unknown, |at| ago(self.now.0.saturating_sub(at.0)));
-        let topic = topic.map_or_else(unknown, |id| seam::topic_to_core(id).to_string());
+        let topic = topic.map_or_else(unknown, |id| id.to_string());
         let path = self.path.display();
         write!(
             f,
@@ -146,7 +145,8 @@ mod tests {
     use std::sync::Arc;
 
     use host::{SimClock, SimDisk};
-    use partition_log::{DirOwner, LeaderEpoch, Log, LogConfig, TopicId};
+    use ids::{LeaderEpoch, TopicId};
+    use partition_log::{DirOwner, Log, LogConfig};
 
     use super::super::{Dirs, DirsError};
     use super::*;
@@ -167,7 +167,14 @@ mod tests {
     /// A log with so many batches of three records.
     fn log_at(disk: &SimDisk, path: &str, batches: i64) {
         let config = LogConfig::default();
-        let mut log = Log::create(&host_on(disk), path.as_ref(), config, TopicId([7; 16]), NOW).unwrap();
+        let mut log = Log::create(
+            &host_on(disk),
+            path.as_ref(),
+            config,
+            TopicId(ids::Uuid::from_bytes([7; 16])),
+            NOW,
+        )
+        .unwrap();
         for n in 0..batches {
             log.append_as_follower(&batch(3 * n, b'a'), LeaderEpoch(0), NOW)
                 .unwrap();

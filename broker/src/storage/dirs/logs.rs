@@ -5,13 +5,12 @@
 use std::path::{Path, PathBuf};
 
 use broker_core::names::{self, Lies, Names};
-use metadata::ids::{DirectoryId, PartitionId, PartitionIndex, TopicId};
-use partition_log::{Log, LogConfig, LogDir, LogFault, Offset, OpenReport, TopicPartition};
+use ids::{DirectoryId, Offset, PartitionId, PartitionIndex, TopicId};
+use partition_log::{Log, LogConfig, LogDir, LogFault, OpenReport, TopicPartition};
 use tracing::{debug, warn};
 
 use super::Dirs;
 use super::directory::DirIndex;
-use crate::seam;
 
 impl Dirs {
     /// The directory that holds this partition, or would hold it.
@@ -65,7 +64,7 @@ impl Dirs {
             }
             self.tell(partition, &report);
             owners = self.owners.lock();
-            let found = log.topic().map(seam::topic_to_core);
+            let found = log.topic();
             match names::lies_there(found, log.log_end() == Offset::ZERO, topic) {
                 Lies::Own => {
                     owners.opened(partition.clone(), topic);
@@ -113,7 +112,7 @@ impl Dirs {
         }
         self.forget_marks(partition, dir)?;
         let path = self.dirs[dir.0].log_dir.lock().partition_path(partition);
-        let log = Log::create(&self.host, &path, config, seam::topic_to_log(topic), now)?;
+        let log = Log::create(&self.host, &path, config, topic, now)?;
         self.placed.lock().insert(partition.clone(), dir);
         owners.opened(partition.clone(), topic);
         Ok((log, dir, OpenReport::default()))

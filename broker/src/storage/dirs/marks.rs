@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use partition_log::{Offset, TopicPartition};
+use ids::Offset;
+use partition_log::TopicPartition;
 
 use super::directory::DirIndex;
 

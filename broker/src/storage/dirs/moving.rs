@@ -5,13 +5,12 @@
 
 use std::path::PathBuf;
 
-use metadata::ids::{DirectoryId, PartitionId, TopicId};
+use ids::{DirectoryId, PartitionId, TopicId};
 use partition_log::{Glance, LogFault, PartitionDir, TopicPartition};
 use tracing::{info, warn};
 
 use super::Dirs;
 use super::directory::DirIndex;
-use crate::seam;
 
 impl Dirs {
     /// Makes the directory of a copy.
@@ -51,7 +50,7 @@ impl Dirs {
     pub fn unfinished_moves(&self) -> Vec<(DirIndex, PartitionDir, Option<TopicId>)> {
         let copies: Vec<_> = self.moving.lock().values().flatten().cloned().collect();
         let with_topic = |(dir, copy): (DirIndex, PartitionDir)| {
-            let topic = Glance::at(&self.host, &copy.path).topic.map(seam::topic_to_core);
+            let topic = Glance::at(&self.host, &copy.path).topic;
             (dir, copy, topic)
         };
         copies.into_iter().map(with_topic).collect()
@@ -98,9 +97,8 @@ impl Dirs {
 
     fn copies_of(&self, partition: &TopicPartition, topic: TopicId) -> Vec<(DirIndex, PartitionDir)> {
         let copies = self.moving.lock().get(partition).cloned().unwrap_or_default();
-        let is_own = |(_, copy): &(DirIndex, PartitionDir)| {
-            Glance::at(&self.host, &copy.path).topic.map(seam::topic_to_core) == Some(topic)
-        };
+        let is_own =
+            |(_, copy): &(DirIndex, PartitionDir)| Glance::at(&self.host, &copy.path).topic == Some(topic);
         copies.into_iter().filter(is_own).collect()
     }
 }
@@ -113,7 +111,8 @@ mod tests {
     use std::sync::Arc;
 
     use host::{Disk, SimClock, SimDisk, WallMs};
-    use partition_log::{DirOwner, LeaderEpoch, Log, LogConfig, Offset};
+    use ids::{LeaderEpoch, Offset};
+    use partition_log::{DirOwner, Log, LogConfig};
 
     use super::*;
     use crate::storage::testing::{batch, host_on};
@@ -137,7 +136,7 @@ mod tests {
 
     fn log_at(disk: &SimDisk, path: &str, topic: u8, batches: i64) {
         let config = LogConfig::default();
-        let topic = partition_log::TopicId([topic; 16]);
+        let topic = ids::TopicId(ids::Uuid::from_bytes([topic; 16]));
         let mut log = Log::create(&host_on(disk), path.as_ref(), config, topic, NOW).unwrap();
         for n in 0..batches {
             log.append_as_follower(&batch(3 * n, b'a'), LeaderEpoch(0), NOW)
@@ -147,7 +146,7 @@ mod tests {
 
     /// Opens the partition of topic 7; where its log lies, and where it ends.
     fn served(dirs: &Dirs) -> (PathBuf, Offset) {
-        let topic = seam::topic_to_core(partition_log::TopicId([7; 16]));
+        let topic = ids::TopicId(ids::Uuid::from_bytes([7; 16]));
         let opened = dirs.open_log(&orders(), topic, dirs.id(DirIndex(0)), LogConfig::default(), NOW);
         let (log, _, _) = opened.unwrap();
         (log.dir().to_owned(), log.log_end())
@@ -181,7 +180,7 @@ mod tests {
         assert_eq!(served(&dirs), (PathBuf::from("/a/orders-0"), Offset(9)));
         assert!(exists(&disk, &format!("/b/{MOVED}")));
 
-        let topic = seam::topic_to_core(partition_log::TopicId([7; 16]));
+        let topic = ids::TopicId(ids::Uuid::from_bytes([7; 16]));
         let (dir, path) = dirs.delete(&orders(), topic).unwrap().unwrap();
         dirs.remove(dir, &path).unwrap();
         assert!(!exists(&disk, &format!("/b/{MOVED}")));

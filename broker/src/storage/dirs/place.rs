@@ -2,7 +2,7 @@
 //! controller knows to lie there, and nothing else: where it does not know, the partition keeps a leader that cannot
 //! serve. So it is told (R3.81), and until the metadata show that, no stop counts as an orderly one.
 
-use metadata::ids::{BrokerId, DirectoryId, PartitionId};
+use ids::{BrokerId, DirectoryId, PartitionId};
 use metadata::image::Image;
 use partition_log::TopicPartition;
 use tracing::warn;

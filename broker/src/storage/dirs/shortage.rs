@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
 
-use metadata::ids::DirectoryId;
+use ids::DirectoryId;
 use partition_log::LogFault;
 use tracing::{debug, info, warn};
 

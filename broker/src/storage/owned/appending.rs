@@ -7,7 +7,7 @@ use std::sync::Arc;
 use broker_core::fetch::Wake;
 use broker_core::offsets::LogEnd;
 use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
-use metadata::ids::LeaderEpoch;
+use ids::LeaderEpoch;
 use partition_log::{AppendError, AppendOutcome, AppendRefusal, Appended, LeaderAppend, Origin, SyncNeed};
 use wire::batch::Batch;
 
@@ -16,7 +16,6 @@ use super::super::shared::Shared;
 use super::super::ticket::{PartState, Ticket};
 use super::super::told::{Told, Waits};
 use super::{Owned, Unanswered};
-use crate::seam;
 
 impl Owned {
     /// Appends a producer's batch.
@@ -30,7 +29,7 @@ impl Owned {
     ) {
         let (acks, began) = (wish.acks, shared.clock.now());
         let leader_epoch = match self.admits(batch, wish) {
-            Ok(epoch) => seam::epoch_to_log(epoch),
+            Ok(epoch) => epoch,
             Err(refusal) => {
                 self.hosted.traffic.produce_refused();
                 let log_start = Some(self.log.log_start());
@@ -153,7 +152,7 @@ impl Owned {
             acks,
             ticket: (ticket, place),
         } = unanswered;
-        let end = seam::to_core(appended.last.next());
+        let end = appended.last.next();
         if acks == Acks::All {
             let waiter = shared.waiter();
             waits.insert(waiter, Told::Producer(Arc::clone(&ticket), place));
@@ -175,7 +174,7 @@ impl Owned {
         if appended.outcome != AppendOutcome::Written {
             return;
         }
-        let end = LogEnd(seam::to_core(appended.last.next()));
+        let end = LogEnd(appended.last.next());
         let effects = self.replica.appended(end, shared.now());
         self.carry_out(shared, waits, effects);
         self.hosted.waits.wake(Wake::Appended);

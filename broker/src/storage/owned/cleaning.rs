@@ -2,7 +2,7 @@
 //!
 //! Must not: tell of a fault. The cleaner does, once for each.
 
-use metadata::ids::PartitionId;
+use ids::PartitionId;
 use partition_log::{CleanerLimits, Cleaning, CleaningStop, Dirt, LogFault, SyncNeed, Tombstones};
 
 use super::super::cleaning::CleaningStep;

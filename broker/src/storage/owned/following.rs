@@ -6,9 +6,9 @@ use std::sync::atomic::Ordering;
 
 use broker_core::fetch::Wake;
 use broker_core::fetcher::Outcome;
-use broker_core::offsets::{HighWatermark, LogEnd, Offset};
+use broker_core::offsets::{HighWatermark, LogEnd};
 use bytes::Bytes;
-use metadata::ids::LeaderEpoch;
+use ids::{LeaderEpoch, Offset};
 use partition_log::{AppendError, FollowerAppended, LogFault, SyncNeed};
 use tracing::{info, warn};
 
@@ -16,7 +16,6 @@ use super::super::follower::{FetchedPart, Work};
 use super::super::shared::Shared;
 use super::super::told::Waits;
 use super::Owned;
-use crate::seam;
 
 impl Owned {
     /// This broker fetched from the leader.
@@ -58,14 +57,14 @@ impl Owned {
                 watermark,
                 log_start,
             } => {
-                if seam::to_core(self.log.log_end()) != from {
+                if self.log.log_end() != from {
                     return Ok(Outcome::LogMoved(self.local_log()));
                 }
                 if !batches.is_empty() {
                     match self.append_fetched(shared, &batches, leader_epoch) {
                         Ok(appended) => {
                             self.hosted.traffic.replicated_in(u64::from(appended.size_bytes));
-                            let end = LogEnd(seam::to_core(appended.log_end));
+                            let end = LogEnd(appended.log_end);
                             let effects = self.replica.appended(end, shared.now());
                             self.carry_out(shared, waits, effects);
                             self.write_back(shared);
@@ -77,7 +76,7 @@ impl Owned {
                         }
                         Err(AppendError::Fault(fault)) => {
                             // An empty log may have begun anew, at an offset before its end.
-                            self.replica.truncated(LogEnd(seam::to_core(self.log.log_end())));
+                            self.replica.truncated(LogEnd(self.log.log_end()));
                             return Err(fault);
                         }
                     }
@@ -88,8 +87,8 @@ impl Owned {
             }
             Work::Truncate(end) => self.truncate(shared, end)?,
             Work::Restart(start) => {
-                self.note_cut(shared, seam::to_log(start.0))?;
-                let cut = self.log.restart_at(seam::to_log(start.0));
+                self.note_cut(shared, start.0)?;
+                let cut = self.log.restart_at(start.0);
                 self.replica.wiped(start);
                 self.sync_as_needed(cut?, shared)?;
                 info!(partition = %self.hosted.name, log_start = start.0.0, "begun anew at the leader's log start");
@@ -101,11 +100,11 @@ impl Owned {
     }
 
     fn truncate(&mut self, shared: &Shared, end: Offset) -> Result<(), LogFault> {
-        self.note_cut(shared, seam::to_log(end))?;
+        self.note_cut(shared, end)?;
         let committed = self.log.bounds().high_watermark.0;
-        let cut = self.log.truncate_to(seam::to_log(end));
+        let cut = self.log.truncate_to(end);
         // However far that came, the replica knows where the log ends.
-        let held = seam::to_core(self.log.log_end());
+        let held = self.log.log_end();
         self.replica.truncated(LogEnd(held));
         if let Ok(records @ 1..) = u64::try_from(committed - held.0) {
             shared.metrics.committed_cut.inc_by(records);
@@ -113,7 +112,7 @@ impl Owned {
         }
         let sync = cut?;
         // Whole batches go.
-        self.note_cut(shared, seam::to_log(held))?;
+        self.note_cut(shared, held)?;
         self.sync_as_needed(sync, shared)?;
         info!(partition = %self.hosted.name, log_end = held.0, "truncated to the leader's history");
         self.publish_watermark(self.watermark());
@@ -128,7 +127,7 @@ impl Owned {
         leader_epoch: LeaderEpoch,
     ) -> Result<FollowerAppended, AppendError> {
         self.settle_recovery_point(shared).map_err(AppendError::Fault)?;
-        let epoch = seam::epoch_to_log(leader_epoch);
+        let epoch = leader_epoch;
         self.log.append_as_follower(batches, epoch, shared.wall())
     }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicU64;
 
 use arc_swap::ArcSwap;
 use broker_core::replica::{Assignment, Replica};
-use metadata::ids::{DirectoryId, PartitionId};
+use ids::{DirectoryId, PartitionId};
 use partition_log::{Log, LogFault, SyncJob, Synced, TopicPartition};
 use tracing::{info, warn};
 
@@ -17,7 +17,7 @@ use super::super::shared::{Doomed, LogConfigs, Shared};
 use super::super::told::Waits;
 use super::super::waiting_fetches::WaitingFetches;
 use super::Owned;
-use crate::seam;
+use crate::convert;
 
 /// Why a log is not open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,7 +54,7 @@ impl Owned {
             .open_log(&name, id.topic, assigned, config, shared.wall());
         let (log, dir, report) = opened.map_err(|fault| unopened(shared, id, (&name, assigned), &fault))?;
         let now = shared.now();
-        let facts = seam::facts(log.bounds());
+        let facts = convert::facts(log.bounds());
         let (replica, effects) = Replica::opened(assignment, facts, shared.lag_max, now);
         let traffic = shared.metrics.traffic.of(id.topic, &name.topic);
         let hosted = Arc::new(Hosted {
@@ -91,7 +91,7 @@ impl Owned {
             owes_sync: false,
             not_synced_since: None,
             sync_again: None,
-            put_away_at: partition_log::Offset::ZERO,
+            put_away_at: ids::Offset::ZERO,
             oldest_open: None,
         };
         owned.publish_watermark(facts.watermark);

@@ -1,12 +1,12 @@
 //! A partition whose log goes on in another log directory. Its role stays what it is, and nobody outside notices.
 
-use partition_log::{LogCopy, LogFault, Offset};
+use ids::Offset;
+use partition_log::{LogCopy, LogFault};
 
 use super::super::moves::{LastStep, Move};
 use super::super::shared::{Doomed, Shared};
 use super::super::told::Waits;
 use super::Owned;
-use crate::seam;
 
 impl Owned {
     /// The last step of a move.
@@ -28,10 +28,7 @@ impl Owned {
     }
 
     fn go_on_in(&mut self, shared: &Shared, wish: &Move, copy: &mut LogCopy) -> Result<bool, LogFault> {
-        let Some(whole) = self
-            .log
-            .complete_copy(copy, seam::topic_to_log(self.hosted.id.topic))?
-        else {
+        let Some(whole) = self.log.complete_copy(copy, self.hosted.id.topic)? else {
             return Ok(false);
         };
         let (from, mut left) = (self.dir, None);

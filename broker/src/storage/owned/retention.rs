@@ -9,7 +9,6 @@ use super::super::event::{Deletion, DeletionFailure};
 use super::super::shared::{Doomed, Shared};
 use super::super::told::{Told, Waits};
 use super::Owned;
-use crate::seam;
 
 impl Owned {
     /// Moves the log start up to `before`, −1 being the watermark, and waits for the replicas (L-27).
@@ -29,7 +28,7 @@ impl Owned {
         if self.log.config().cleanup == CleanupPolicy::Compact {
             return Err(DeletionFailure::NotByPolicy);
         }
-        if let Err(error) = self.log.raise_log_start(seam::to_log(start.0)) {
+        if let Err(error) = self.log.raise_log_start(start.0) {
             self.log_start_stays(shared, waits, &error);
             return Err(DeletionFailure::Fault);
         }
@@ -63,7 +62,7 @@ impl Owned {
         match self.log.delete_old_segments(now) {
             Ok(deleted) if deleted.is_empty() => {}
             Ok(deleted) => {
-                let start = LogStart(seam::to_core(self.log.log_start()));
+                let start = LogStart(self.log.log_start());
                 let moved = self.replica.log_start_moved(start);
                 self.carry_out(shared, waits, moved);
                 info!(partition = %self.hosted.name, segments = deleted.len(), log_start = self.log.log_start().0,

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use broker_core::produce::WaiterId;
 use broker_core::replica::{Assignment, FollowerFetch, IsrAnswer};
-use broker_core::time::Moment;
-use metadata::ids::BrokerId;
+use ids::{BrokerId, Moment};
 use partition_log::Log;
 
 use super::super::dirs::DirIndex;

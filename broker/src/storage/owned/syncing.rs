@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use broker_core::time::Moment;
+use ids::Moment;
 use partition_log::{LogFault, OpenReport, Synced};
 
 use super::super::dirs::Marks;
@@ -174,7 +174,7 @@ impl Owned {
 
     /// Before the log is cut back to an offset: what is appended there is not durable, and the checkpoints must not say that
     /// it is. Where they do not, nothing is written; where that is not possible, nothing is cut.
-    pub(super) fn note_cut(&mut self, shared: &Shared, to: partition_log::Offset) -> Result<(), LogFault> {
+    pub(super) fn note_cut(&mut self, shared: &Shared, to: ids::Offset) -> Result<(), LogFault> {
         // Where the next topic of this name has taken it, the marks are that one's.
         if !shared.dirs.has_name(&self.hosted.name, self.hosted.id.topic) {
             return Ok(());

@@ -8,14 +8,13 @@ use tokio::sync::oneshot;
 
 use super::super::shared::Shared;
 use super::Owned;
-use crate::seam;
 
 impl Owned {
     /// Gives a guard if it leads.
     pub fn guard(&mut self, shared: &Shared, entrant: Entrant, reply: oneshot::Sender<Guarded>) {
         if let Ok(under) = self.replica.admits(Acks::Leader, || false) {
             // Whoever asked may have gone.
-            let _ = reply.send(self.log.guard(entrant, seam::epoch_to_log(under), shared.wall()));
+            let _ = reply.send(self.log.guard(entrant, under, shared.wall()));
         }
     }
 

@@ -6,9 +6,10 @@ use std::sync::mpsc::{Sender, channel};
 
 use broker_core::fetcher::Outcome;
 use broker_core::lanes::Action;
-use broker_core::offsets::{HighWatermark, LogStart, Offset};
+use broker_core::offsets::{HighWatermark, LogStart};
 use bytes::Bytes;
 use host::SimDisk;
+use ids::Offset;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 

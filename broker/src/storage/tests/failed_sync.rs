@@ -4,9 +4,10 @@
 
 use broker_core::fetcher::Outcome;
 use broker_core::lanes::Action;
-use broker_core::offsets::{HighWatermark, LogStart, Offset};
+use broker_core::offsets::{HighWatermark, LogStart};
 use broker_core::replica::Serving;
 use host::SyncFault;
+use ids::Offset;
 
 use super::super::dirs::{DirIndex, Loading};
 use super::super::follower::Work;

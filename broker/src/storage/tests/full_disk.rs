@@ -5,10 +5,10 @@
 use std::sync::Arc;
 
 use broker_core::lanes::Action;
-use broker_core::offsets::{HighWatermark, LogEnd, LogStart, Offset};
+use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica::Serving;
 use host::{Disk, OpenHow, SimDisk};
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionEpoch};
+use ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch};
 use metadata::image::Image;
 use partition_log::LogFault;
 

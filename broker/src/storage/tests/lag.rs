@@ -2,7 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
-use broker_core::offsets::{HighWatermark, LogStart, Offset};
+use broker_core::offsets::{HighWatermark, LogStart};
+use ids::Offset;
 
 use super::super::follower::Work;
 use super::super::testing::{Follower, ORDERS, batch};

@@ -2,8 +2,9 @@
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use broker_core::lanes::Action;
-use broker_core::offsets::{LogStart, Offset};
+use broker_core::offsets::LogStart;
 use bytes::Bytes;
+use ids::Offset;
 use partition_log::{FirstBatch, Log};
 use wire::batch::Batches;
 
@@ -14,7 +15,7 @@ use super::super::testing::{Follower, batch, clean_stop, dirs_on, image, name};
 /// Whole batches, each as it was appended, without a hole. What was cut may be back: its epoch tells, and the leader's
 /// history cuts it again.
 fn assert_was_written(log: &Log, seed: u64) {
-    let (view, mut at) = (log.view(), partition_log::Offset::ZERO);
+    let (view, mut at) = (log.view(), ids::Offset::ZERO);
     while at < log.log_end() {
         let slice = view
             .read(at, log.log_end(), 1_000_000, FirstBatch::Whole)
@@ -27,7 +28,7 @@ fn assert_was_written(log: &Log, seed: u64) {
                 appended.contains(&found.bytes),
                 "seed {seed}, at {at:?}: {found:?}"
             );
-            at = partition_log::Offset(found.header.last_offset() + 1);
+            at = ids::Offset(found.header.last_offset() + 1);
         }
     }
 }
@@ -46,10 +47,7 @@ fn what_is_appended_after_a_cut_is_not_trusted_by_a_recovery_point_from_before()
         let log = follower.after_power_loss(seed);
 
         assert_was_written(&log, seed);
-        assert!(
-            partition_log::Offset(9) <= log.log_end(),
-            "what was synced is there"
-        );
+        assert!(ids::Offset(9) <= log.log_end(), "what was synced is there");
     }
 }
 
@@ -68,7 +66,7 @@ fn what_was_cut_does_not_come_back_behind_what_is_written_in_its_place() {
         let log = follower.after_power_loss(seed);
 
         assert!(
-            log.log_end() <= partition_log::Offset(12),
+            log.log_end() <= ids::Offset(12),
             "seed {seed}: it ends at {:?}",
             log.log_end()
         );

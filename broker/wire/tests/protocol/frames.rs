@@ -1,6 +1,7 @@
 //! Headers and frames: golden bytes, and the parts of a message whose records are not in memory.
 
 use bytes::Bytes;
+use ids::Uuid;
 use wire::messages::fetch::{FetchResponse, FetchableTopicResponse, PartitionData};
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use wire::messages::{
@@ -8,7 +9,7 @@ use wire::messages::{
 };
 use wire::{
     ApiKey, ApiVersion, CorrelationId, DecodeReason, EncodeError, ErrorCode, Message, Part, Reader, Records,
-    RequestHeader, Uuid, Writer, frame,
+    RequestHeader, Writer, frame,
 };
 
 use crate::hex;
@@ -167,7 +168,7 @@ fn produced_records_are_a_slice_of_the_frame() {
         records: records.clone().into(),
     };
     let topic = TopicProduceData {
-        topic_id: Uuid([1; 16]),
+        topic_id: Uuid::from_bytes([1; 16]),
         partition_data: vec![partition],
         ..Default::default()
     };
@@ -197,7 +198,7 @@ fn fetched(records: Vec<Records>) -> FetchResponse {
         ..Default::default()
     });
     let topic = FetchableTopicResponse {
-        topic_id: Uuid([2; 16]),
+        topic_id: Uuid::from_bytes([2; 16]),
         partitions: partitions.collect(),
         ..Default::default()
     };

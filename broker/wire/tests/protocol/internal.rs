@@ -65,7 +65,7 @@ fn a_committed_offset_has_kafkas_bytes() {
         leader_epoch: 7,
         metadata: "m".into(),
         commit_timestamp: 1000,
-        topic_id: wire::Uuid([1; 16]),
+        topic_id: ids::Uuid::from_bytes([1; 16]),
         ..OffsetCommitValue::default()
     };
     let id = "01".repeat(16);

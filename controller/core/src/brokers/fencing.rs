@@ -1,6 +1,6 @@
 //! Fencing brokers that are not heard any more (R1.30–R1.32). Who that is finds [`crate::liveness`].
 
-use metadata::ids::{BrokerEpoch, BrokerId};
+use ids::{BrokerEpoch, BrokerId};
 
 use crate::command::Reply;
 use crate::decision::{Decision, View, registered};

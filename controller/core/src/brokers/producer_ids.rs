@@ -1,6 +1,6 @@
 //! Blocks of producer ids: given away once, never again, even when the answer is lost (R4.70).
 
-use metadata::ids::{BrokerEpoch, BrokerId, ProducerId};
+use ids::{BrokerEpoch, BrokerId, ProducerId};
 use metadata::record::Record;
 
 use crate::command::Reply;

@@ -3,8 +3,8 @@
 //! A new incarnation starts fenced, and what the old one had is settled in the same result, before the registration:
 //! a controller that dies in between leaves a broker that must try again, never one that is half registered.
 
+use ids::{BrokerEpoch, DirectoryId};
 use metadata::feature::METADATA_VERSION;
-use metadata::ids::{BrokerEpoch, DirectoryId};
 use metadata::image::{Broker, Image};
 use metadata::record::{BrokerRegistered, LevelRange, Record};
 

@@ -1,7 +1,7 @@
 //! The end of a broker id, at an operator's word (R1.40). Partitions that still name it keep it as a replica that is offline.
 
+use ids::BrokerId;
 use metadata::access::Operation;
-use metadata::ids::BrokerId;
 use metadata::moves::CORDONED;
 use metadata::record::{ConfigResource, Record};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId};
 use metadata::image::LogReport;
 use metadata::record::{Endpoint, LevelRange};
 use metadata::testimony::Testimony;

@@ -1,6 +1,6 @@
 //! What can be asked about leaders and in-sync sets, and what became of it.
 
-use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
+use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 use metadata::image::LogReach;
 use metadata::record::LeaderRecovery;
 

@@ -11,7 +11,7 @@ mod leaders;
 mod reassignment;
 mod topics;
 
-use metadata::ids::{BrokerEpoch, BrokerId, PartitionId, ProducerId};
+use ids::{BrokerEpoch, BrokerId, PartitionId, ProducerId};
 
 use crate::refusal::{PartitionName, Refusal};
 

@@ -1,6 +1,6 @@
 //! What can be asked about the replicas of partitions that exist.
 
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 
 /// Other replicas for some partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! What can be asked about topics, and what became of each.
 
-use metadata::ids::{BrokerId, TopicId};
+use ids::{BrokerId, TopicId};
 
 use crate::refusal::Refusal;
 

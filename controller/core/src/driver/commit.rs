@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ids::{MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::delta::{Delta, Touched};
-use metadata::ids::{MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::replay::Application;
 

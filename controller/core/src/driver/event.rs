@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ids::{MetadataOffset, Moment, Term};
 use metadata::batch::{MetadataBatch, Provenance};
 use metadata::codec::DecodeError;
 use metadata::delta::Delta;
-use metadata::ids::{MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::replay::{Application, ReplayError};
 
@@ -14,7 +14,6 @@ use crate::command::{Command, Reply, Survey};
 use crate::liveness::{Lapse, StreamEnd, StreamId};
 use crate::refusal::Refusal;
 use crate::requester::Requester;
-use crate::time::Moment;
 
 /// Names a command between the shell and the driver, so that its reply finds the way back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use metadata::ids::PartitionId;
+use ids::{Moment, PartitionId};
 use metadata::image::Image;
 
 use crate::command::{Command, ElectLeaders, ElectionKind};
@@ -12,7 +12,6 @@ use crate::leaders::best_log;
 use crate::liveness::Logs;
 use crate::refusal::PartitionName;
 use crate::settings::Settings;
-use crate::time::Moment;
 
 /// A candidate that is silent for so long, as one of an older release is, is passed over. Less than a broker waits for an answer.
 const PATIENCE: Duration = Duration::from_secs(2);

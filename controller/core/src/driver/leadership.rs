@@ -1,7 +1,7 @@
 //! What the driver does when a leadership comes, becomes good for decisions, or goes. When it is good is said in
 //! [`super::role`].
 
-use metadata::ids::Term;
+use ids::{Moment, Term};
 
 use super::event::{Effect, LogPosition};
 use super::role::{Role, Stage};
@@ -9,7 +9,7 @@ use super::{Driver, Proposal};
 use crate::liveness::Liveness;
 use crate::mutations::Debts;
 use crate::refusal::Refusal;
-use crate::time::{Moment, Now};
+use crate::time::Now;
 
 impl Driver {
     pub(super) fn led(&mut self, now: Moment, term: Term, log_end: LogPosition, effects: &mut Vec<Effect>) {

@@ -27,8 +27,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ids::{BrokerId, MetadataOffset, Moment, Term};
 use metadata::batch::Provenance;
-use metadata::ids::{BrokerId, MetadataOffset, Term};
 use metadata::image::Image;
 
 use crate::command::{Command, Reply, Survey};
@@ -38,7 +38,7 @@ use crate::mutations::Debts;
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::settings::Settings;
-use crate::time::{Moment, Now};
+use crate::time::Now;
 use event::{CommandId, Effect, Event, LogPosition, TICK_INTERVAL_MS};
 use inquiry::Inquiries;
 use retries::Retries;

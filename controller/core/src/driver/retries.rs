@@ -18,7 +18,7 @@ use metadata::delta::Delta;
 use metadata::image::Image;
 
 use crate::command::{Command, ElectLeaders};
-use crate::time::Moment;
+use ids::Moment;
 
 /// Requests that are known again; clients retry within seconds.
 const KEPT_MAX: usize = 256;
@@ -132,8 +132,8 @@ pub(super) fn stands_or_falls_together(command: &Command) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use ids::TopicId;
     use metadata::access::{Acl, Operation, PatternType, Permission, ResourceType};
-    use metadata::ids::TopicId;
     use metadata::image::Topic;
 
     use super::*;
@@ -144,7 +144,7 @@ mod tests {
         let mut delta = Delta::between(&image, &image);
         for n in 0..topics {
             let topic = Topic {
-                id: TopicId(metadata::uuid::Uuid::from_random_bits(n)),
+                id: TopicId(ids::Uuid::from_random_bits(n)),
                 name: n.to_string(),
                 partitions: Default::default(),
             };
@@ -199,7 +199,7 @@ mod tests {
     #[test]
     fn a_request_is_forgotten_when_nobody_can_ask_for_it_any_more() {
         let (mut retries, before) = (Retries::default(), Arc::new(Image::default()));
-        let at = |time: Duration| Moment(time);
+        let at = |time: Duration| Moment::from_start(time);
         retries.applied("old", &before, &deletion(1), 0);
         retries.tick(at(Duration::from_secs(1)));
         retries.applied("new", &before, &deletion(1), 0);

@@ -9,11 +9,10 @@
 
 use std::time::Duration;
 
-use metadata::ids::Term;
+use ids::{Moment, Term};
 
 use super::event::LogPosition;
 use crate::mutants::{self, Mutant};
-use crate::time::Moment;
 
 /// What this node is in the quorum.
 #[derive(Debug)]

@@ -1,6 +1,6 @@
 //! In-sync sets, as their leaders wish them (R3.50–R3.58).
 
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::{LeaderRecovery, Record};
 

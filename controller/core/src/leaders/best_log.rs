@@ -5,7 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, LogReach, Partition};
 use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged, Record};
 

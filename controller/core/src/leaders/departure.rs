@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, PartitionId};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::{BrokerRegistrationChanged, Record};
 

@@ -2,7 +2,7 @@
 //!
 //! Every change of a partition is computed here, whatever caused it. Must not know why a broker comes or goes.
 
-use metadata::ids::{BrokerId, DirectoryId, PartitionId};
+use ids::{BrokerId, DirectoryId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged};
 

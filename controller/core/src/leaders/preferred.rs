@@ -1,6 +1,6 @@
 //! Leadership goes back to preferred replicas (R3.72).
 
-use metadata::ids::PartitionId;
+use ids::PartitionId;
 use metadata::image::Image;
 use metadata::record::Record;
 

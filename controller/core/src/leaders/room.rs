@@ -4,7 +4,7 @@
 //! Where too few others are in sync, everything stays as it is: a full disk serves reads. Must not write down who is full;
 //! [`crate::liveness`] knows it.
 
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::{PartitionChanged, Record};
 

@@ -6,13 +6,12 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use metadata::ids::BrokerId;
+use ids::{BrokerId, Moment};
 use metadata::image::Image;
 
 use super::session::{Line, Session};
 use crate::rules::TopicRules;
 use crate::settings::Settings;
-use crate::time::Moment;
 
 /// Breaks so close together that the cause is likely one, and not in the brokers.
 const TOGETHER: Duration = Duration::from_secs(2);
@@ -66,10 +65,9 @@ impl Breaks {
         let was_stable = at.since(opened) >= settings.session_timeout;
         let was_heard = session.last_contact > at;
         let lagged = self.lagged_at.is_some_and(|lagged| lagged >= at);
-        let fenced_often = self
-            .fenced
-            .get(&broker)
-            .is_some_and(|fenced| fenced.count_since(Moment(now.0.saturating_sub(MEMORY))) >= FENCED_MAX);
+        let fenced_often = self.fenced.get(&broker).is_some_and(|fenced| {
+            fenced.count_since(Moment::from_start(now.since_start().saturating_sub(MEMORY))) >= FENCED_MAX
+        });
         was_stable
             && !was_heard
             && !lagged
@@ -80,7 +78,7 @@ impl Breaks {
 
     /// More than one broker, and more than a tenth of them, broke around this moment.
     fn many_together(&self, at: Moment, image: &Image) -> bool {
-        let from = Moment(at.0.saturating_sub(TOGETHER));
+        let from = Moment::from_start(at.since_start().saturating_sub(TOGETHER));
         let broke = self.recent.values().filter(|recent| recent.count_since(from) > 0);
         broke.count() > (image.brokers.len() / 10).max(1)
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::ids::{BrokerEpoch, BrokerId, PartitionId};
+use ids::{BrokerEpoch, BrokerId, PartitionId};
 use metadata::image::{Image, LogReport};
 
 /// By broker, of one incarnation each.

@@ -11,12 +11,11 @@ mod witnesses;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment};
 use metadata::image::Image;
 
 use crate::command::Heartbeat;
 use crate::settings::Settings;
-use crate::time::Moment;
 use grace::Breaks;
 use session::{Line, Session};
 use witnesses::Hearing;
@@ -221,7 +220,7 @@ impl Liveness {
     pub fn driver_lagged(&mut self, lag: Duration, now: Moment) {
         self.breaks.driver_lagged(now);
         for session in self.sessions.values_mut() {
-            session.last_contact = session.last_contact.plus(lag).min(now);
+            session.last_contact = session.last_contact.after(lag).min(now);
         }
     }
 

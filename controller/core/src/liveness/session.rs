@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment};
 use metadata::image::Image;
 use metadata::testimony::Testimony;
-
-use crate::time::Moment;
 
 /// Names one session stream of a broker with this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use metadata::ids::BrokerId;
+use ids::{BrokerId, Moment};
 use metadata::image::Image;
 use metadata::testimony::{Doubt, Sign};
 
@@ -18,7 +18,6 @@ use super::session::{FenceCause, Lapse, Line, Session};
 use crate::mutants::{self, Mutant};
 use crate::rules::{TopicRules, Unclean};
 use crate::settings::Settings;
-use crate::time::Moment;
 
 /// A link has two ends, and one of them may be the witness's.
 const WITNESSES_MIN: usize = 2;

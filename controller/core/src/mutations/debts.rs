@@ -7,7 +7,7 @@ use metadata::access::{EntityName, QuotaEntity, QuotaKey, Quotas, Rate};
 
 use super::{Allowance, Limit};
 use crate::requester::Requester;
-use crate::time::Moment;
+use ids::Moment;
 
 /// Debts that are kept. Clients choose what they call themselves, so there could be any number.
 const DEBTS_MAX: usize = 10_000;
@@ -49,7 +49,7 @@ impl Debts {
             return;
         };
         let owed = self.owed(&entity, each, now);
-        let paid_at = now.plus(owed).plus(each.saturating_mul(partitions));
+        let paid_at = now.after(owed).after(each.saturating_mul(partitions));
         if DEBTS_MAX <= self.0.len() {
             self.0.retain(|_, debt| now < debt.paid_at);
         }

@@ -2,8 +2,8 @@
 //!
 //! Must not: end one. Whichever change finds the new replicas in sync does, in [`crate::leaders::election`].
 
+use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::access::Operation;
-use metadata::ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::{Image, Partition};
 use metadata::record::{LeaderChange, PartitionChanged, Record};
 

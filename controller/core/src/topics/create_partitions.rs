@@ -1,8 +1,8 @@
 //! More partitions for topics that exist (R2.30, R2.31). Each topic of a request stands for itself; all that is written
 //! goes into one batch.
 
+use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::access::Operation;
-use metadata::ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::{Image, Topic};
 use metadata::record::{PartitionCreated, Record};
 

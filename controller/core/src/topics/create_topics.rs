@@ -1,11 +1,10 @@
 //! Creating topics (R2.1–R2.9). Each topic of a request stands for itself; all that is written goes into one batch.
 
+use ids::{BrokerId, PartitionId, PartitionIndex, TopicId, Uuid};
 use metadata::access::Operation;
 use metadata::config::validate_topic;
-use metadata::ids::{BrokerId, PartitionId, PartitionIndex, TopicId};
 use metadata::image::Image;
 use metadata::record::{ConfigResource, PartitionCreated, Record};
-use metadata::uuid::Uuid;
 
 use super::names::{NormalisedNames, valid_name};
 use super::placement::NoPlacement;

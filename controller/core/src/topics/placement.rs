@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 use metadata::image::Image;
 
 use crate::chance::Draws;

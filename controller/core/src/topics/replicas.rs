@@ -1,6 +1,6 @@
 //! The replicas of new partitions: chosen here or by the caller, and the state in which they begin.
 
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionEpoch};
+use ids::{BrokerId, LeaderEpoch, PartitionEpoch};
 use metadata::image::{Image, Partition};
 use metadata::record::LeaderRecovery;
 

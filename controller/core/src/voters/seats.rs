@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 
 /// Every controller that the quorum knows.
 pub type Seats = BTreeMap<ControllerId, Seat>;

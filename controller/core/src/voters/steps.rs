@@ -1,6 +1,6 @@
 //! The one change that a leader makes next, so that votes follow claims and seats follow their controllers.
 
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 
 use super::seats::{Claim, Part, Seat, Sighting, Situation};
 use crate::mutants::{self, Mutant};

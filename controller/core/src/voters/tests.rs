@@ -1,7 +1,7 @@
 //! A leader and what it sees, step by step.
 #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 
 use super::seats::{Claim, Part, Seat, Sighting, Situation};
 use super::steps::{Step, next};

@@ -1,6 +1,6 @@
 //! What operators ask about the voters, and why not (R1.42, R5.12, R5.13).
 
-use metadata::ids::ControllerId;
+use ids::ControllerId;
 
 use super::seats::{Claim, Part, Seat, Seats, Situation};
 use crate::refusal::Refusal;

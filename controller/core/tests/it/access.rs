@@ -9,7 +9,7 @@ use controller_core::decision::{Decision, View};
 use controller_core::liveness::Liveness;
 use controller_core::refusal::Refusal;
 use controller_core::requester::Requester;
-use controller_core::time::Moment;
+use ids::Moment;
 use metadata::access::{
     Acl, AclFilter, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, ScramCredential,
 };

@@ -8,10 +8,9 @@ use controller_core::command::{
 };
 use controller_core::leaders::departure::{self, Stop};
 use controller_core::liveness::StreamEnd;
-use metadata::ids::{BrokerId, DirectoryId, PartitionId};
+use ids::{BrokerId, DirectoryId, PartitionId, Uuid};
 use metadata::image::Image;
 use metadata::record::{PartitionChanged, Record};
-use metadata::uuid::Uuid;
 
 use crate::world::{World, settings};
 

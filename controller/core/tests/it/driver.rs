@@ -3,9 +3,9 @@
 use controller_core::command::{Command, CreateTopics, NewTopic, Reply};
 use controller_core::driver::event::{CommandId, Effect, Entry, Event};
 use controller_core::refusal::Refusal;
+use ids::{BrokerId, MetadataOffset, Term};
 use metadata::batch::{MetadataBatch, Provenance};
 use metadata::feature;
-use metadata::ids::{BrokerId, MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::record::Record;
 use std::time::Duration;
@@ -329,7 +329,7 @@ fn a_record_that_contradicts_the_state_puts_the_node_into_quarantine() {
             Record::NoOp,
             Record::BrokerUnregistered {
                 broker: BrokerId(1),
-                epoch: metadata::ids::BrokerEpoch(1),
+                epoch: ids::BrokerEpoch(1),
             },
         ],
     };
@@ -410,7 +410,7 @@ fn provenance_carries_the_wall_time_of_the_decision() {
         ..Provenance::default()
     };
     let now = controller_core::time::Now {
-        at: controller_core::time::Moment(Duration::from_secs(1000)),
+        at: ids::Moment::from_start(Duration::from_secs(1000)),
         wall_time_ms: 1234,
     };
     let effects = world.driver.step(

@@ -10,8 +10,7 @@ use controller_core::decide::decide;
 use controller_core::decision::View;
 use controller_core::driver::event::Effect;
 use controller_core::liveness::StreamEnd;
-use controller_core::time::Moment;
-use metadata::ids::{BrokerId, DirectoryId, PartitionId};
+use ids::{BrokerId, DirectoryId, Moment, PartitionId};
 use metadata::image::Image;
 use metadata::record::{LeaderRecovery, Record};
 use proptest::prelude::*;
@@ -242,7 +241,7 @@ proptest! {
             let view = View {
                 image: world.driver.committed(),
                 settings: &settings,
-                now: Moment(Duration::from_secs(2000)),
+                now: Moment::from_start(Duration::from_secs(2000)),
                 requester: None,
                 allowance: Default::default(),
             };
@@ -295,7 +294,7 @@ proptest! {
             let view = View {
                 image: world.driver.committed(),
                 settings: &settings,
-                now: Moment(Duration::from_secs(2000)),
+                now: Moment::from_start(Duration::from_secs(2000)),
                 requester: None,
                 allowance: Default::default(),
             };

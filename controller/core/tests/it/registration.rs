@@ -2,10 +2,9 @@
 
 use controller_core::liveness::StreamEnd;
 use controller_core::refusal::Refusal;
+use ids::{BrokerEpoch, BrokerId, IncarnationId, Uuid};
 use metadata::feature::{self, ELIGIBLE_LEADER_REPLICAS, METADATA_VERSION};
-use metadata::ids::{BrokerEpoch, BrokerId, IncarnationId};
 use metadata::record::LevelRange;
-use metadata::uuid::Uuid;
 
 use crate::world::{World, settings};
 

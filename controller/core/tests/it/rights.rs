@@ -6,9 +6,9 @@ use controller_core::command::{
 };
 use controller_core::refusal::Refusal;
 use controller_core::requester::Requester;
+use ids::BrokerId;
 use metadata::access::{Acl, Operation, PatternType, Permission, ResourceType};
 use metadata::feature::bootstrap_records;
-use metadata::ids::BrokerId;
 use metadata::image::Image;
 use metadata::principal::Principal;
 use metadata::record::{ConfigResource, Record};

@@ -21,12 +21,11 @@ use controller_core::command::{
 use controller_core::driver::event::Effect;
 use controller_core::liveness::StreamEnd;
 use controller_core::refusal::Refusal;
-use metadata::ids::{
-    BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex,
+use ids::{
+    BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, Uuid,
 };
 use metadata::image::Partition;
 use metadata::record::{ConfigResource, LeaderChange, LeaderRecovery, PartitionChanged, Record};
-use metadata::uuid::Uuid;
 
 use crate::world::{Quorum, World, settings};
 

@@ -5,8 +5,7 @@ use controller_core::command::{
     TopicMade, TopicRef,
 };
 use controller_core::refusal::Refusal;
-use metadata::ids::{BrokerId, TopicId};
-use metadata::uuid::Uuid;
+use ids::{BrokerId, TopicId, Uuid};
 
 use crate::world::{World, settings};
 

@@ -12,16 +12,17 @@ use controller_core::liveness::{StreamEnd, StreamId};
 use controller_core::refusal::Refusal;
 use controller_core::requester::Requester;
 use controller_core::settings::Settings;
-use controller_core::time::{Moment, Now};
+use controller_core::time::Now;
+use ids::{
+    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, Moment, PartitionId, Term, Uuid,
+};
 use metadata::batch::Provenance;
 use metadata::config::{ControllerSettings, NodeConfig};
 use metadata::feature;
-use metadata::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, Term};
 use metadata::image::{Image, LogReach, LogReport};
 use metadata::record::{Endpoint, Record, SecurityProtocol};
 use metadata::replay::Application;
 use metadata::testimony::{Doubt, Sign, Testimony};
-use metadata::uuid::Uuid;
 
 /// How often a broker of the test says that it lives.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
@@ -140,7 +141,7 @@ impl World {
 
     fn step(&mut self, event: Event) {
         let now = Now {
-            at: Moment(self.now),
+            at: Moment::from_start(self.now),
             wall_time_ms: 0,
         };
         for effect in self.driver.step(now, event) {
@@ -192,7 +193,7 @@ impl World {
     pub fn acknowledge(&mut self) {
         self.step(Event::QuorumAcknowledged {
             term: self.term,
-            at: Moment(self.now),
+            at: Moment::from_start(self.now),
         });
     }
 
@@ -286,7 +287,7 @@ impl World {
         self.next_command += 1;
         self.step(Event::Command {
             id,
-            arrived: Moment(self.now),
+            arrived: Moment::from_start(self.now),
             stream,
             provenance,
             requester,

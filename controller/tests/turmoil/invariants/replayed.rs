@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use ids::Term;
 use metadata::batch::MetadataBatch;
 use metadata::dump::dump;
-use metadata::ids::Term;
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::replay::Application;
@@ -82,7 +82,7 @@ impl Replayed {
 /// A batch that gives away the next block of ids, for made-up histories.
 #[cfg(test)]
 pub fn block(image: &mut Image) -> Bytes {
-    use metadata::ids::{BrokerEpoch, BrokerId, ProducerId};
+    use ids::{BrokerEpoch, BrokerId, ProducerId};
     let batch = MetadataBatch {
         decided_in_term: Term(1),
         base_offset: image.next_offset,

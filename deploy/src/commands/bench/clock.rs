@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use host::{Clock as _, Monotonic, OsClock};
+use host::{Clock as _, OsClock};
+use ids::Moment;
 
 /// A clock that threads share.
 #[derive(Debug, Clone, Copy)]
@@ -16,7 +17,7 @@ impl Clock {
 
     /// Nanoseconds since it began.
     pub fn now(&self) -> u64 {
-        self.0.now().0
+        self.0.now().as_nanos()
     }
 
     /// Milliseconds since 1970, for the time of records.
@@ -26,7 +27,7 @@ impl Clock {
 
     /// Sleeps until a point, or returns at once where it has passed.
     pub fn sleep_until(&self, at: u64) {
-        let left = Monotonic(at).since(Monotonic(self.now()));
+        let left = Moment::from_nanos(at).since(Moment::from_nanos(self.now()));
         if left > Duration::ZERO {
             std::thread::sleep(left);
         }

@@ -1,6 +1,7 @@
 //! Who a load is put on.
 
-use wire::{ApiVersion, Uuid};
+use ids::Uuid;
+use wire::ApiVersion;
 
 use super::link::Links;
 use crate::address::Address;

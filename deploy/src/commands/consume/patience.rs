@@ -4,7 +4,8 @@
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
-use host::{Clock, Monotonic, OsClock};
+use host::{Clock, OsClock};
+use ids::Moment;
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::outcome::Failure;
@@ -19,7 +20,7 @@ pub struct Patience {
     clock: OsClock,
     /// Endless without it.
     limit: Option<Duration>,
-    last: Cell<Monotonic>,
+    last: Cell<Moment>,
     printed: Cell<u64>,
     busy_with: RefCell<Option<String>>,
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::future::LocalBoxFuture;
 use futures::stream::FuturesUnordered;
-use host::{Clock as _, Monotonic, OsClock};
+use host::{Clock as _, OsClock};
+use ids::Moment;
 use tokio::time::{sleep, timeout};
 use wire::ErrorCode;
 use wire::batch::Batch;
@@ -69,7 +70,7 @@ pub struct Reader {
     damage: Vec<String>,
     clock: OsClock,
     /// When leaders were last looked up.
-    looked_up: Monotonic,
+    looked_up: Moment,
     again: Again,
     patience: Rc<Patience>,
 }
@@ -89,7 +90,7 @@ impl Reader {
             unread: VecDeque::new(),
             damage: Vec::new(),
             clock: OsClock::new(),
-            looked_up: Monotonic::default(),
+            looked_up: Moment::default(),
             again: Again::every(PAUSE),
             patience,
         }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ids::BrokerId;
 use metadata::history::Step as Change;
-use metadata::ids::BrokerId;
 use millrace_proto::v1::StatusReply;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::{Clock as _, Monotonic, OsClock};
+use host::{Clock as _, OsClock};
+use ids::{Moment, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::sleep;
-use wire::Uuid;
 use wire::messages::MetadataRequest;
 use wire::messages::metadata::{MetadataRequestTopic, MetadataResponseTopic};
 
@@ -38,7 +38,7 @@ pub struct Stage {
     /// By partition, the newest leader epoch that any broker knows, and its leader.
     pub leaders: watch::Sender<BTreeMap<i32, (i32, i32)>>,
     clock: OsClock,
-    began: Monotonic,
+    began: Moment,
 }
 
 /// The topic as one broker knows it.

@@ -361,7 +361,7 @@ fn new_cluster_id(entropy: &dyn Entropy) -> String {
         // Version 4, variant 1 of RFC 9562: a random id.
         bytes[6] = (bytes[6] & 0x0f) | 0x40;
         bytes[8] = (bytes[8] & 0x3f) | 0x80;
-        let id = wire::Uuid(bytes).to_string();
+        let id = ids::Uuid::from_bytes(bytes).to_string();
         if !id.starts_with('-') {
             return id;
         }
@@ -422,7 +422,7 @@ mod tests {
         for seed in 0..500 {
             let id = new_cluster_id(&SeededEntropy::new(seed));
             assert!(id.len() == 22 && !id.starts_with('-'), "{id}");
-            assert_eq!(id.parse::<wire::Uuid>().unwrap().0[6] >> 4, 4);
+            assert_eq!(id.parse::<ids::Uuid>().unwrap().to_bytes()[6] >> 4, 4);
         }
     }
 

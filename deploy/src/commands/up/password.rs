@@ -19,7 +19,7 @@ pub fn drawn(entropy: &dyn Entropy) -> Secret {
     let mut bytes = [0; 16];
     entropy.fill(&mut bytes);
     // Letters, digits, '-' and '_' only: they mean nothing to any of the files.
-    Secret::new(wire::Uuid(bytes).to_string())
+    Secret::new(ids::Uuid::from_bytes(bytes).to_string())
 }
 
 /// The value of that key.

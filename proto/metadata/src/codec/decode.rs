@@ -8,16 +8,15 @@ use super::encoded::RecordType;
 use super::error::{DecodeError, malformed};
 use super::fields::Fields;
 use super::messages;
-use crate::ids::{
-    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, PartitionEpoch,
-    PartitionId, PartitionIndex, ProducerId, TopicId,
-};
 use crate::image::Partition;
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, Endpoint, LeaderChange, LeaderRecovery,
     LevelRange, PartitionChanged, PartitionCreated, Record, SecurityProtocol,
 };
-use crate::uuid::Uuid;
+use ids::{
+    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, PartitionEpoch,
+    PartitionId, PartitionIndex, ProducerId, TopicId, Uuid,
+};
 
 /// The record of this type in these bytes.
 pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeError> {

@@ -6,11 +6,11 @@ use prost::Message;
 use super::access;
 use super::encoded::RecordType;
 use super::messages;
-use crate::ids::{BrokerEpoch, BrokerId, DirectoryId, TopicId};
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, LeaderChange, LeaderRecovery,
     PartitionChanged, PartitionCreated, Record, SecurityProtocol,
 };
+use ids::{BrokerEpoch, BrokerId, DirectoryId, TopicId};
 
 /// The type of a record and its fields as bytes.
 pub(super) fn record(record: &Record) -> (RecordType, Bytes) {

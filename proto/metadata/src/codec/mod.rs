@@ -17,8 +17,8 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::batch::{MetadataBatch, Provenance};
-use crate::ids::{MetadataOffset, Term};
 use crate::record::Record;
+use ids::{MetadataOffset, Term};
 
 pub use encoded::Encoded;
 use encoded::{RecordType, VERSION};

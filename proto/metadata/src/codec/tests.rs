@@ -6,10 +6,10 @@ use crate::access::{
     Acl, EntityName, Operation, PatternType, Permission, QuotaEntity, QuotaKey, Rate, ResourceType,
     ScramCredential, ScramMechanism,
 };
-use crate::ids::*;
 use crate::image::Partition;
 use crate::record::*;
-use crate::uuid::Uuid;
+use ids::Uuid;
+use ids::*;
 
 fn topic() -> TopicId {
     TopicId(Uuid(0x0011_2233_4455_6677_8899_AABB_CCDD_EEFF))

@@ -14,8 +14,8 @@ use super::sasl::LoginSettings;
 use super::tls::TlsSettings;
 use super::voters::{ControllerAddress, controllers};
 use crate::access::Authorizer;
-use crate::ids::BrokerId;
 use crate::principal::Principal;
+use ids::BrokerId;
 
 /// The settings of a broker. Topic settings come from [`super::TopicSettings`].
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -19,8 +19,8 @@ use super::tls::TlsSettings;
 use super::voters::{ControllerAddress, SERVERS, VOTERS, Voter, servers, voters};
 use crate::access::Authorizer;
 use crate::feature::level_named;
-use crate::ids::ControllerId;
 use crate::principal::Principal;
+use ids::ControllerId;
 
 /// The settings of a controller. Topic settings come from [`super::TopicSettings`].
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use super::error::{ConfigError, Problem};
 use super::node::NodeConfig;
-use crate::ids::ControllerId;
+use ids::ControllerId;
 
 /// A controller of the quorum and where its peers and the brokers find it.
 #[derive(Debug, Clone, PartialEq, Eq)]

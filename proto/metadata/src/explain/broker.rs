@@ -3,10 +3,10 @@
 use super::explanation::{Explanation, Finding, Health, counted, listed};
 use super::partition::absence;
 use super::trail::{Event, Trail};
-use crate::ids::BrokerId;
 use crate::image::{Broker, Image};
 use crate::moves::CORDONED;
 use crate::record::ConfigResource;
+use ids::BrokerId;
 
 /// Explains a broker, also one that is not registered.
 #[must_use]

@@ -3,9 +3,9 @@
 use super::explanation::{Explanation, Finding, Health, listed};
 use super::trail::{Event, Trail};
 use crate::feature::MIN_IN_SYNC_REPLICAS;
-use crate::ids::{BrokerId, PartitionId, PartitionIndex};
 use crate::image::{Image, Partition, Topic};
 use crate::record::ConfigResource;
+use ids::{BrokerId, PartitionId, PartitionIndex};
 
 /// Explains a partition; `None` where the topic has no such one.
 #[must_use]

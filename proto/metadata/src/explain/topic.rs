@@ -3,8 +3,8 @@
 use super::explanation::{Explanation, Finding, Health, counted};
 use super::partition::{health, partition};
 use super::trail::{Event, Trail};
-use crate::ids::PartitionIndex;
 use crate::image::{Image, Topic};
+use ids::PartitionIndex;
 
 /// So many partitions are explained, the worst first.
 const EXPLAINED_MAX: usize = 3;

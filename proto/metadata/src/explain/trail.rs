@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use crate::delta::PartitionDelta;
 use crate::history::{Origin, Step};
-use crate::ids::{BrokerId, PartitionId};
 use crate::image::Broker;
 use crate::record::ConfigResource;
+use ids::{BrokerId, PartitionId};
 
 /// Something that happens, of which the last time is remembered.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,9 +6,9 @@ use super::path::Path;
 use super::tree::{Change, changes};
 use crate::batch::{MetadataBatch, Provenance};
 use crate::delta::{Delta, Touched};
-use crate::ids::MetadataOffset;
 use crate::image::Image;
 use crate::replay::ReplayError;
+use ids::MetadataOffset;
 
 /// Where in the log something was written, by whom and why.
 #[derive(Clone, Debug, PartialEq, Eq)]

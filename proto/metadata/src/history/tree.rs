@@ -10,9 +10,9 @@ use crate::access::{Access, EntityKind, EntityName, QuotaEntity};
 use crate::config::is_secret;
 use crate::delta::Delta;
 use crate::feature::shown;
-use crate::ids::{BrokerId, PartitionId};
 use crate::image::{Image, Partition};
 use crate::record::{ConfigResource, LeaderRecovery};
+use ids::{BrokerId, PartitionId};
 
 /// A value that came, went or became another one. Of a secret both may read the same.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::Contradiction;
 use super::touched::Touched;
-use crate::ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId};
 use crate::image::{Broker, Image};
 use crate::record::{BrokerRegistered, BrokerRegistrationChanged};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId};
 
 impl Image {
     pub(super) fn registered(

@@ -1,7 +1,7 @@
 //! What a record can contradict. Part of what an operator reads when a node stops replaying.
 
-use crate::ids::{BrokerEpoch, BrokerId, MetadataOffset, PartitionId, PartitionIndex, ProducerId, TopicId};
 use crate::record::Record;
+use ids::{BrokerEpoch, BrokerId, MetadataOffset, PartitionId, PartitionIndex, ProducerId, TopicId};
 
 /// A record that cannot follow from the state before it: the log is damaged, or from another release.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -13,9 +13,9 @@ use std::sync::Arc;
 
 use crate::batch::MetadataBatch;
 use crate::feature;
-use crate::ids::{MetadataOffset, Term};
 use crate::image::Image;
 use crate::record::{ConfigResource, Record};
+use ids::{MetadataOffset, Term};
 
 pub use contradiction::{Contradiction, ReplayError};
 pub use touched::Touched;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::Contradiction;
 use super::touched::Touched;
-use crate::ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId};
 use crate::image::{Image, Partition, Topic};
 use crate::record::{ConfigResource, LeaderChange, PartitionChanged, PartitionCreated};
+use ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId};
 
 impl Image {
     pub(super) fn topic_created(

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::ids::{BrokerId, PartitionId, TopicId};
 use crate::record::ConfigResource;
+use ids::{BrokerId, PartitionId, TopicId};
 
 /// The names of what replay changed, gathered while it runs. A name may be noted although nothing came of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use host::{Change, SimDisk};
-use metadata::ids::PartitionId;
+use ids::PartitionId;
 use partition_log::{CleaningStop, LogFault, Progress, Replacement, Tombstones};
 
 use super::hosted::Hosted;

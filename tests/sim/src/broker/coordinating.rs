@@ -7,17 +7,16 @@ use std::time::Duration;
 use broker_core::coordinator::{self, Committed, Effect, Kind, Post, PostChange, Request, Unanswered};
 use broker_core::fetch::Wake;
 use broker_core::group::{self, Reply};
-use broker_core::offsets::{LogEnd, Offset};
+use broker_core::offsets::LogEnd;
 use broker_core::produce::{Acks, WaitOutcome, WaiterId};
 use broker_core::shard::{Outcome, ReplyId, Stamp, Unwritten, WriteId};
 use broker_core::transaction::{Marked, Notice};
+use ids::{LeaderEpoch, Offset, PartitionId, TopicId};
 use metadata::delta::Delta;
-use metadata::ids::{LeaderEpoch, PartitionId, TopicId};
 use metadata::image::Image;
 use partition_log::{AppendError, AppendRefusal, InTransaction, LeaderAppend, Origin};
 use wire::batch::Batch;
 
-use super::hosted::to_core;
 use super::post_log::{self, Unread};
 use super::posts::{Asked, Asker, Built, Following, Slot};
 use super::{Broker, Later};
@@ -147,7 +146,7 @@ impl Broker {
             }
             Err(why) => {
                 let effects = slot.post.loaded(None, stamp);
-                let (by, begin) = (self.incarnation, to_core(hosted.log.log_start()));
+                let (by, begin) = (self.incarnation, hosted.log.log_start());
                 if why == Unread::Damaged {
                     let damaged = Fact::Damaged {
                         by,
@@ -175,7 +174,7 @@ impl Broker {
         let hosted = self.hosted.get(&partition);
         let standing = |end| match hosted {
             Some(hosted) => {
-                let watermark = to_core(hosted.log.bounds().high_watermark);
+                let watermark = hosted.log.bounds().high_watermark;
                 coordinator::committed(&hosted.replica.view(), under, watermark, end)
             }
             None => Committed::Never,
@@ -308,21 +307,21 @@ impl Broker {
         };
         let epoch = admitted.map_err(coordinator::unappended)?;
         let append = LeaderAppend {
-            leader_epoch: partition_log::LeaderEpoch(epoch.0),
+            leader_epoch: epoch,
             now: Self::wall(at),
             origin: Origin::Coordinator,
         };
         match hosted.log.append_in(transaction, batch, append) {
             Ok(appended) => {
                 self.sync_as_needed(at, partition, appended.sync, out);
-                let (by, end) = (self.incarnation, to_core(appended.last.next()));
+                let (by, end) = (self.incarnation, appended.last.next());
                 out.push(Output::Fact(Fact::Appended {
                     by,
                     partition,
                     epoch,
                     end,
                 }));
-                Ok((to_core(appended.first), end))
+                Ok((appended.first, end))
             }
             Err(AppendError::Refused(refusal)) => Err(match refusal {
                 AppendRefusal::StaleProducerEpoch { .. } => Unwritten::StaleProducer,

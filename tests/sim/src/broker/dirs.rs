@@ -7,11 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use host::{SeededEntropy, SimDisk, WallMs};
-use metadata::ids::DirectoryId;
-use metadata::uuid::Uuid;
+use ids::{DirectoryId, Offset, TopicId};
 use partition_log::{
-    CleanShutdown, DirOwner, Log, LogConfig, LogDir, LogDirError, LogFault, LogHost, Offset, OpenReport,
-    TopicId, TopicPartition,
+    CleanShutdown, DirOwner, Log, LogConfig, LogDir, LogDirError, LogFault, LogHost, OpenReport,
+    TopicPartition,
 };
 
 /// Place of a directory in the configured list.
@@ -65,7 +64,7 @@ impl Dirs {
     }
 
     pub fn id(&self, place: Place) -> DirectoryId {
-        DirectoryId(Uuid::from_bytes(self.all[place].log_dir.id().0))
+        self.all[place].log_dir.id()
     }
 
     /// A directory does not work any more; whether that is news.

@@ -7,17 +7,15 @@ use broker_core::fetcher::{Answer, Effect, Failure, Next, RequestId};
 use broker_core::offsets::EpochEnd;
 use broker_core::producer_ids::Block;
 use broker_core::replica::{IsrAnswer, IsrRefusal, PartitionState, Proposal};
-use broker_core::time::Moment;
 use bytes::Bytes;
 use controller_core::command::{
     AlterPartition, Command, InSyncMember, InSyncProposal, PartitionOutcome, Reply,
 };
 use controller_core::refusal::Refusal;
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
+use ids::{BrokerId, LeaderEpoch, Moment, PartitionId};
 use metadata::record::LeaderRecovery;
 
 use super::Broker;
-use super::hosted::to_core;
 use super::waits::Errand;
 use crate::controller;
 use crate::marks::Mark;
@@ -224,12 +222,9 @@ impl Broker {
 
     fn our_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEnd> {
         let view = self.hosted.get(&partition)?.log.view();
-        match view.end_offset_for_epoch(partition_log::LeaderEpoch(epoch.0)) {
+        match view.end_offset_for_epoch(epoch) {
             partition_log::EpochEnd::Undefined => None,
-            partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd {
-                epoch: LeaderEpoch(epoch.0),
-                end: to_core(end),
-            }),
+            partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd { epoch, end }),
         }
     }
 

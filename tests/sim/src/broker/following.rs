@@ -3,10 +3,9 @@
 use broker_core::fetcher::{self, Effect, Outcome};
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use bytes::Bytes;
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
+use ids::{BrokerId, LeaderEpoch, PartitionId};
 use partition_log::{AppendError, AppendRefusal, LogFault};
 
-use super::hosted::{to_core, to_log};
 use super::waits::{Work, WorkKind};
 use super::{Broker, Later};
 use crate::marks::Mark;
@@ -111,7 +110,7 @@ impl Broker {
                 watermark,
                 log_start,
             } => {
-                if to_core(hosted.log.log_end()) != end.0 {
+                if hosted.log.log_end() != end.0 {
                     Ok(Outcome::LogMoved(hosted.local()))
                 } else {
                     self.append_fetched(at, partition, leader_epoch, &batches, (watermark, log_start), out)
@@ -145,16 +144,16 @@ impl Broker {
         out: &mut Vec<Output>,
     ) -> Result<Outcome, LogFault> {
         let hosted = self.hosted.get_mut(&partition).expect("the caller has it");
-        if to_core(hosted.log.log_end()) > to.0 {
+        if hosted.log.log_end() > to.0 {
             out.push(Output::Mark(Mark::RecordsTruncated));
         }
         out.push(Output::Mark(Mark::FollowerTruncated));
-        self.note_cut(partition, to_log(to.0))?;
+        self.note_cut(partition, to.0)?;
         let hosted = self.hosted.get_mut(&partition).expect("the caller has it");
-        let cut = hosted.log.truncate_to(to_log(to.0));
+        let cut = hosted.log.truncate_to(to.0);
         // However far that came, the replica knows where the log ends.
         let end = hosted.log.log_end();
-        hosted.replica.truncated(LogEnd(to_core(end)));
+        hosted.replica.truncated(LogEnd(end));
         self.cut_off(partition, out);
         let sync = cut?;
         // Whole batches go.
@@ -170,9 +169,9 @@ impl Broker {
         start: LogStart,
         out: &mut Vec<Output>,
     ) -> Result<Outcome, LogFault> {
-        self.note_cut(partition, to_log(start.0))?;
+        self.note_cut(partition, start.0)?;
         let hosted = self.hosted.get_mut(&partition).expect("the caller has it");
-        let cut = hosted.log.restart_at(to_log(start.0));
+        let cut = hosted.log.restart_at(start.0);
         hosted.replica.wiped(start);
         self.cut_off(partition, out);
         self.sync_as_needed(at, partition, cut?, out);
@@ -182,7 +181,7 @@ impl Broker {
 
     /// Before a log is cut back to an offset: what is appended there is not durable, and the checkpoints must not say that
     /// it is.
-    fn note_cut(&mut self, partition: PartitionId, to: partition_log::Offset) -> Result<(), LogFault> {
+    fn note_cut(&mut self, partition: PartitionId, to: ids::Offset) -> Result<(), LogFault> {
         if !self.has_name(partition) {
             return Ok(());
         }
@@ -210,7 +209,7 @@ impl Broker {
         let now = self.now(at);
         let hosted = self.hosted.get_mut(&partition).expect("the caller has it");
         if !batches.is_empty() {
-            let epoch = partition_log::LeaderEpoch(leader_epoch.0);
+            let epoch = leader_epoch;
             let appended = match hosted.log.append_as_follower(batches, epoch, Self::wall(at)) {
                 Ok(appended) => appended,
                 Err(AppendError::Refused(refusal)) => {
@@ -220,11 +219,11 @@ impl Broker {
                     return Ok(Outcome::Refused);
                 }
                 Err(AppendError::Fault(fault)) => {
-                    hosted.replica.truncated(LogEnd(to_core(hosted.log.log_end())));
+                    hosted.replica.truncated(LogEnd(hosted.log.log_end()));
                     return Err(fault);
                 }
             };
-            let effects = hosted.replica.appended(LogEnd(to_core(appended.log_end)), now);
+            let effects = hosted.replica.appended(LogEnd(appended.log_end), now);
             self.sync_as_needed(at, partition, appended.sync, out);
             self.carry_out(at, partition, effects, out);
         }

@@ -4,8 +4,7 @@
 
 use broker_core::group::{Generation, GroupValue, MemberValue, OffsetValue, Record};
 use bytes::Bytes;
-use metadata::ids::TopicId;
-use metadata::uuid::Uuid;
+use ids::TopicId;
 use wire::internal::group_metadata::MemberMetadata;
 use wire::internal::{
     GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue, RecordKey, decode_key,
@@ -73,9 +72,7 @@ fn offset_value(value: &OffsetValue) -> OffsetCommitValue {
         leader_epoch: value.leader_epoch.unwrap_or(-1),
         metadata: value.metadata.clone(),
         commit_timestamp: value.committed_ms,
-        topic_id: value
-            .topic
-            .map_or(wire::Uuid::ZERO, |topic| wire::Uuid(topic.0.to_bytes())),
+        topic_id: value.topic.map_or(ids::Uuid::ZERO, |topic| topic.0),
         ..OffsetCommitValue::default()
     }
 }
@@ -88,7 +85,7 @@ fn offset_of(value: OffsetCommitValue) -> OffsetValue {
         metadata: value.metadata,
         committed_ms: value.commit_timestamp,
         expires_ms: None,
-        topic: topic.map(|topic| TopicId(Uuid::from_bytes(topic.0))),
+        topic: topic.map(|topic| TopicId(topic)),
     }
 }
 

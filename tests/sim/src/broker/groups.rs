@@ -6,7 +6,7 @@ use broker_core::coordinator::{self, Kind};
 use broker_core::group::{
     self, Commit, CommittedOffset, Fetch, FetchTopic, Generation, GroupId, Refusal, Request,
 };
-use metadata::ids::PartitionId;
+use ids::PartitionId;
 use metadata::image::Image;
 
 use super::Broker;
@@ -18,7 +18,7 @@ use crate::node::{At, Output};
 
 impl Broker {
     /// Who coordinates a group, as far as the image says.
-    pub(super) fn coordinator_of(&self, group: &str) -> Option<metadata::ids::BrokerId> {
+    pub(super) fn coordinator_of(&self, group: &str) -> Option<ids::BrokerId> {
         coordinator::place_of(self.image(), Kind::Groups, group).and_then(|(_, partition)| partition.leader)
     }
 

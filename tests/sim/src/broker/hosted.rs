@@ -1,9 +1,9 @@
 //! One partition of this broker: its log and its replica.
 
 use broker_core::fetcher::LocalLog;
-use broker_core::offsets::{HighWatermark, LogEnd, LogStart, Offset};
+use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica::{Replica, Role};
-use metadata::ids::LeaderEpoch;
+use ids::{LeaderEpoch, Offset};
 use metadata::image::{LogReach, LogReport};
 use partition_log::{FirstBatch, Log, LogFault, ReadError, TopicPartition};
 use wire::batch::{Batch, Batches};
@@ -27,21 +27,12 @@ pub(super) struct Hosted {
     pub in_sync_seen: usize,
 }
 
-pub(super) fn to_log(offset: Offset) -> partition_log::Offset {
-    partition_log::Offset(offset.0)
-}
-
-pub(super) fn to_core(offset: partition_log::Offset) -> Offset {
-    Offset(offset.0)
-}
-
 /// Where a log ends.
 #[must_use]
 pub fn reach(log: &Log) -> LogReach {
     let end = log.log_end().0;
-    let last_epoch = log.view().epochs().epoch_at(partition_log::Offset(end - 1));
     LogReach {
-        last_epoch: last_epoch.map(|epoch| LeaderEpoch(epoch.0)),
+        last_epoch: log.view().epochs().epoch_at(Offset(end - 1)),
         end,
     }
 }
@@ -60,15 +51,15 @@ impl Hosted {
     pub fn local(&self) -> LocalLog {
         let bounds = self.log.bounds();
         LocalLog {
-            start: LogStart(to_core(bounds.log_start)),
-            end: LogEnd(to_core(bounds.log_end)),
-            last_epoch: self.log.latest_epoch().map(|epoch| LeaderEpoch(epoch.0)),
+            start: LogStart(bounds.log_start),
+            end: LogEnd(bounds.log_end),
+            last_epoch: self.log.latest_epoch(),
         }
     }
 
     pub fn watermark(&self) -> HighWatermark {
         match self.replica.role() {
-            Role::Offline(_) => HighWatermark(to_core(self.log.bounds().high_watermark)),
+            Role::Offline(_) => HighWatermark(self.log.bounds().high_watermark),
             Role::Leading(leading) => leading.log().watermark,
             Role::Following(following) => following.log().watermark,
         }
@@ -95,7 +86,7 @@ impl Hosted {
             };
             for batch in Batches::new(bytes.into()) {
                 let Ok(batch) = batch else { return (batches, false) };
-                from = partition_log::Offset(batch.header.last_offset() + 1);
+                from = ids::Offset(batch.header.last_offset() + 1);
                 let read = keyed(&batch);
                 is_whole &= read.is_some();
                 batches.extend(read);
@@ -104,7 +95,7 @@ impl Hosted {
     }
 
     pub fn publish(&mut self, to: HighWatermark) {
-        let watermark = to_log(to.0);
+        let watermark = to.0;
         let last_stable = self.log.last_stable_below(watermark);
         self.log.publish(watermark, last_stable);
     }
@@ -113,8 +104,8 @@ impl Hosted {
     pub fn news_below(&mut self, watermark: Offset) -> News {
         let (view, mut news) = (self.log.view(), News::default());
         loop {
-            let from = self.told_below.max(to_core(self.log.log_start()));
-            let read = view.read(to_log(from), to_log(watermark), u32::MAX, FirstBatch::Whole);
+            let from = self.told_below.max(self.log.log_start());
+            let read = view.read(from, watermark, u32::MAX, FirstBatch::Whole);
             let bytes = match read.map(|slice| slice.map(|slice| slice.read())) {
                 Ok(Some(Ok(bytes))) => bytes,
                 Err(ReadError::Fault(LogFault::Damaged { .. })) => {

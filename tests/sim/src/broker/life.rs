@@ -4,9 +4,8 @@ use broker_core::lifecycle::{Cause, CleanStop, Effect, Event, Fencing, Heartbeat
 use broker_core::log_reports;
 use controller_core::command::{Heartbeat, RegisterBroker};
 use controller_core::refusal::Refusal as ControllerRefusal;
-use metadata::ids::{BrokerEpoch, ControllerId, IncarnationId};
+use ids::{BrokerEpoch, ControllerId};
 use metadata::record::{Endpoint, SecurityProtocol};
-use metadata::uuid::Uuid;
 use partition_log::{CleanShutdown, Log, LogDir, LogFault, TopicPartition};
 
 use super::dirs::Place;
@@ -124,10 +123,9 @@ impl Broker {
     /// The mark of a clean shutdown that this process found.
     fn clean_stop(&self) -> Option<CleanStop> {
         let mark = self.dirs.clean_shutdown()?;
-        let id = |id: &partition_log::IncarnationId| IncarnationId(Uuid::from_bytes(id.0));
         Some(CleanStop {
             epoch: BrokerEpoch(mark.broker_epoch?),
-            unserved: mark.unserved.iter().map(id).collect(),
+            unserved: mark.unserved.clone(),
         })
     }
 
@@ -171,10 +169,9 @@ impl Broker {
             return Ok(());
         }
         if let Some(stop) = CleanStop::of(self.last_epoch, self.id, self.clean_stop()) {
-            let id = |id: IncarnationId| partition_log::IncarnationId(id.0.to_bytes());
             let mark = CleanShutdown {
                 broker_epoch: Some(stop.epoch.0),
-                unserved: stop.unserved.into_iter().map(id).collect(),
+                unserved: stop.unserved,
             };
             self.dirs.mark_clean(place, &mark)?;
         }
@@ -192,7 +189,7 @@ impl Broker {
     }
 
     fn checkpoint(&mut self, place: Place) -> Result<(), LogFault> {
-        let of = |offset: fn(&Log) -> partition_log::Offset| -> Vec<(TopicPartition, partition_log::Offset)> {
+        let of = |offset: fn(&Log) -> ids::Offset| -> Vec<(TopicPartition, ids::Offset)> {
             let named = self
                 .hosted
                 .iter()

@@ -8,7 +8,7 @@ use broker_core::follow::{Effect, Event};
 use broker_core::lanes::{self, Action};
 use broker_core::lifecycle;
 use broker_core::replica::MinInSync;
-use metadata::ids::MetadataOffset;
+use ids::MetadataOffset;
 use metadata::image::Image;
 
 use super::{Broker, CLUSTER, Later};

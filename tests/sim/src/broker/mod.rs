@@ -35,19 +35,18 @@ use broker_core::fetcher::Fetcher;
 use broker_core::follow::{self, Follower};
 use broker_core::lifecycle::{self, Lifecycle};
 use broker_core::names::Names;
-use broker_core::offsets::Offset;
 use broker_core::produce::{Pending, WaiterId};
 use broker_core::producer_ids::ProducerIds;
 use broker_core::proposals::Proposals;
 use broker_core::replica::Assignment;
-use broker_core::time::Moment;
 use broker_core::transaction::{Marked, Marker};
 use broker_core::witness::Witness;
 use host::{SimDisk, WallMs};
-use metadata::ids::{BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionId};
+use ids::{
+    BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, Moment, Offset, PartitionId, Uuid,
+};
 use metadata::image::Image;
 use metadata::testimony::Testimony;
-use metadata::uuid::Uuid;
 use partition_log::{
     CleanerLimits, Cleaning, DirOwner, Guard, LogConfig, LogDirError, Replacement, SyncJob, TopicPartition,
 };

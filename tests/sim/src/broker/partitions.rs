@@ -6,15 +6,14 @@ use std::time::Duration;
 use broker_core::fetch::Wake;
 use broker_core::lanes;
 use broker_core::names::{self, Lies};
-use broker_core::offsets::{HighWatermark, LogEnd, LogFacts, LogStart, Offset};
+use broker_core::offsets::{HighWatermark, LogEnd, LogFacts, LogStart};
 use broker_core::replica::{Assignment, Effect, Proposal, Replica, Role};
-use metadata::ids::{BrokerId, DirectoryId, LeaderEpoch, PartitionId, PartitionIndex, TopicId};
+use ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
-use metadata::uuid::Uuid;
 use partition_log::{Log, LogConfig, LogDir, LogFault, SyncJob, SyncNeed, TopicPartition};
 
 use super::dirs::Place;
-use super::hosted::{Hosted, News, to_core, to_log};
+use super::hosted::{Hosted, News};
 use super::{Broker, Later};
 use crate::fact::Fact;
 use crate::marks::Mark;
@@ -93,9 +92,9 @@ impl Broker {
         };
         let bounds = log.bounds();
         let facts = LogFacts::recovered(
-            LogStart(to_core(bounds.log_start)),
-            LogEnd(to_core(bounds.log_end)),
-            HighWatermark(to_core(bounds.high_watermark)),
+            LogStart(bounds.log_start),
+            LogEnd(bounds.log_end),
+            HighWatermark(bounds.high_watermark),
         );
         let in_sync_seen = assignment.state.in_sync.len();
         let (replica, effects) = Replica::opened(assignment, facts, self.config.lag_max, now);
@@ -153,7 +152,7 @@ impl Broker {
             if report.tail_cut.is_some() {
                 out.push(Output::Mark(Mark::TailLost));
             }
-            let found = log.topic().map(|topic| TopicId(Uuid::from_bytes(topic.0)));
+            let found = log.topic();
             match names::lies_there(found, log.log_end().0 == 0, topic) {
                 Lies::Own => {
                     // What is appended to a log that lost its tail is not durable yet.
@@ -173,8 +172,7 @@ impl Broker {
             }
         }
         let place = self.dirs.choose(assigned);
-        let id = partition_log::TopicId(topic.0.to_bytes());
-        let log = self.dirs.create_log(name, place, config, id, wall)?;
+        let log = self.dirs.create_log(name, place, config, topic, wall)?;
         self.owners.opened(name.clone(), topic);
         Ok((log, place))
     }
@@ -248,7 +246,7 @@ impl Broker {
                 Effect::LogStartMoved { to } => {
                     if let Some(hosted) = self.hosted.get_mut(&partition) {
                         // The replica raises it at most to the watermark; then only the disk can object.
-                        let _ = hosted.log.raise_log_start(to_log(to.0));
+                        let _ = hosted.log.raise_log_start(to.0);
                     }
                 }
                 Effect::ProposeIsr(proposal) => {
@@ -275,7 +273,7 @@ impl Broker {
         let Some(hosted) = self.hosted.get_mut(&partition) else {
             return;
         };
-        hosted.log.begin_epoch(partition_log::LeaderEpoch(epoch.0));
+        hosted.log.begin_epoch(epoch);
         let by = self.incarnation;
         out.push(Output::Fact(Fact::LeadershipBegan {
             by,
@@ -378,7 +376,7 @@ impl Broker {
         let watermark = hosted.watermark();
         hosted.publish(watermark);
         hosted.told_below = hosted.told_below.min(watermark.0);
-        let to = to_core(hosted.log.log_end());
+        let to = hosted.log.log_end();
         out.push(Output::Fact(Fact::Truncated {
             by: self.incarnation,
             partition,

@@ -7,12 +7,12 @@ use broker_core::offsets::{LogEnd, LogFacts, LogStart};
 use broker_core::shard::WriteId;
 use broker_core::transaction::{Decision, Marker, Version};
 use bytes::Bytes;
-use metadata::ids::{PartitionId, PartitionIndex, ProducerId};
+use ids::{PartitionId, PartitionIndex, ProducerId};
 use partition_log::{Epochs, FirstBatch, Guard, InTransaction, LogFault, ReadError};
 use wire::batch::{Batch, BatchBuilder, Batches, ProducerState};
 use wire::codec::Codec;
 
-use super::hosted::{Hosted, to_core, to_log};
+use super::hosted::Hosted;
 use super::posts::{Built, Loading};
 use super::{group_log, transaction_log};
 use crate::fact::OffsetKey;
@@ -125,13 +125,13 @@ pub(super) enum Unread {
 pub(super) fn read(hosted: &Hosted, kind: Kind, settings: Settings) -> Result<Loading, Unread> {
     let (view, bounds) = (hosted.log.view(), hosted.log.bounds());
     let end = coordinator::load_end(LogFacts {
-        start: LogStart(to_core(bounds.log_start)),
-        end: LogEnd(to_core(bounds.log_end)),
+        start: LogStart(bounds.log_start),
+        end: LogEnd(bounds.log_end),
         watermark: hosted.watermark(),
     });
     let (mut shard, mut from) = (Shard::new(kind, settings), bounds.log_start);
-    while from < to_log(end) {
-        let slice = view.read(from, to_log(end), u32::MAX, FirstBatch::Whole);
+    while from < end {
+        let slice = view.read(from, end, u32::MAX, FirstBatch::Whole);
         let slice = match slice {
             Err(ReadError::Fault(LogFault::Io { .. })) => return Err(Unread::Disk),
             Err(_) => return Err(Unread::Damaged),
@@ -146,11 +146,11 @@ pub(super) fn read(hosted: &Hosted, kind: Kind, settings: Settings) -> Result<Lo
 }
 
 /// Takes in whole batches; gives the offset behind them.
-fn replay(bytes: Bytes, kind: Kind, shard: &mut Shard) -> Option<partition_log::Offset> {
+fn replay(bytes: Bytes, kind: Kind, shard: &mut Shard) -> Option<ids::Offset> {
     let mut end = None;
     for batch in Batches::new(bytes) {
         let batch = batch.ok().filter(|batch| batch.check().is_ok())?;
-        end = Some(partition_log::Offset(batch.header.last_offset() + 1));
+        end = Some(ids::Offset(batch.header.last_offset() + 1));
         let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
         if let Some(marker) = wire::batch::Marker::of(&batch) {
             shard.replay_marker(producer, Decision::of(marker.commits));

@@ -5,11 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::coordinator::{Entry, Kind, Post, Posts, Settings, Shard};
-use broker_core::offsets::Offset;
 use broker_core::produce::WaiterId;
 use broker_core::shard::{ReplyId, WriteId};
-use broker_core::time::Moment;
-use metadata::ids::{LeaderEpoch, PartitionId};
+use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
 use partition_log::InTransaction;
 use wire::batch::Batch;

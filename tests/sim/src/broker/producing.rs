@@ -5,17 +5,15 @@ use std::time::Duration;
 
 use broker_core::fetch::Wake;
 use broker_core::hints::{self, Arrival};
-use broker_core::offsets::{LogEnd, Offset};
+use broker_core::offsets::LogEnd;
 use broker_core::pipeline::{Effect, Ending, Event, Kind, Limits, Overlap, Pipeline};
 use broker_core::produce::{Acks, Pending, ProduceRefusal, Verdict, WaitOutcome, WaiterId};
-use broker_core::time::Moment;
-use metadata::ids::PartitionId;
+use ids::{Moment, Offset, PartitionId};
 use partition_log::{
     AppendError, AppendOutcome, AppendRefusal, Guard, InTransaction, LeaderAppend, Origin,
     ProduceVersionLimits, check_payload,
 };
 
-use super::hosted::to_core;
 use super::posts::{Asked, Asker};
 use super::waits::{Connection, Held, Place};
 use super::{Broker, Later};
@@ -311,7 +309,7 @@ impl Broker {
             Err(refusal) => return self.refuse(at, place, not_admitted(&refusal, out), out),
         };
         let append = LeaderAppend {
-            leader_epoch: partition_log::LeaderEpoch(leader_epoch.0),
+            leader_epoch,
             now: Self::wall(at),
             origin: Origin::Client,
         };
@@ -335,7 +333,7 @@ impl Broker {
                 return self.refuse(at, place, ClientError::TryAgain("the disk"), out);
             }
         };
-        let required = to_core(appended.last.next());
+        let required = appended.last.next();
         match appended.outcome {
             AppendOutcome::Duplicate => out.push(Output::Mark(Mark::DuplicateRecognised)),
             AppendOutcome::Written => {
@@ -349,7 +347,7 @@ impl Broker {
             }
         }
         self.sync_as_needed(at, partition, appended.sync, out);
-        let first = to_core(appended.first);
+        let first = appended.first;
         self.await_replicas(at, place, partition, (first, required), appended.outcome, out);
     }
 

@@ -5,15 +5,14 @@ use std::time::Duration;
 
 use broker_core::fetch::{self, Bound, Claim, FetchRefusal, Isolation, LeaderHint, Origin, Reader, Wake};
 use broker_core::fetcher::{Failure, Fetch};
-use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart, Offset};
+use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart};
 use broker_core::replica::{FollowerFetch, Serving};
 use broker_core::transaction::Request;
 use bytes::Bytes;
-use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionId};
+use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
 use partition_log::{FileSlice, FirstBatch};
 
 use super::Broker;
-use super::hosted::{to_core, to_log};
 use super::posts::Asker;
 use super::waits::{Consume, Parked, Place, Waiting};
 use crate::message::{Ask, CallKey, ClientAnswer, ClientError, Fetched, FollowerAnswer, Told};
@@ -147,23 +146,18 @@ impl Broker {
             _ => ClientError::TryAgain("not readable"),
         })?;
         let bounds = hosted.log.bounds();
-        let (start, end) = (
-            LogStart(to_core(bounds.log_start)),
-            LogEnd(to_core(bounds.log_end)),
-        );
+        let (start, end) = (LogStart(bounds.log_start), LogEnd(bounds.log_end));
         fetch::check_range(offset, start, end).map_err(|_| ClientError::OutOfRange)?;
-        let watermark = to_core(bounds.high_watermark);
+        let watermark = bounds.high_watermark;
         let upto = match bound {
             Bound::LogEnd => end.0,
             Bound::Watermark => watermark,
-            Bound::LastStable => to_core(bounds.last_stable),
+            Bound::LastStable => bounds.last_stable,
         };
         let view = hosted.log.view();
         let slice = slice(&view, offset, upto);
         let aborted = match &slice {
-            Some(slice) if isolation == Isolation::ReadCommitted => {
-                view.aborted_in(slice, to_log(offset), to_log(upto))
-            }
+            Some(slice) if isolation == Isolation::ReadCommitted => view.aborted_in(slice, offset, upto),
             _ => Ok(Vec::new()),
         };
         let batches = read(slice);
@@ -208,18 +202,12 @@ impl Broker {
         let reader = Reader::Follower { id: follower, epoch };
         fetch::admit(&view, assignment, reader, claim).map_err(|refusal| failure(&refusal))?;
         let bounds = hosted.log.bounds();
-        let (start, end) = (
-            LogStart(to_core(bounds.log_start)),
-            LogEnd(to_core(bounds.log_end)),
-        );
+        let (start, end) = (LogStart(bounds.log_start), LogEnd(bounds.log_end));
         if let Some(last) = fetch.last_fetched_epoch {
             let log = hosted.log.view();
-            let found = match log.end_offset_for_epoch(partition_log::LeaderEpoch(last.0)) {
+            let found = match log.end_offset_for_epoch(ids::LeaderEpoch(last.0)) {
                 partition_log::EpochEnd::Undefined => None,
-                partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd {
-                    epoch: LeaderEpoch(epoch.0),
-                    end: to_core(end),
-                }),
+                partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd { epoch, end }),
             };
             let diverging = fetch::divergence(last, fetch.offset, found, start, end);
             if let Some(theirs) = diverging.map_err(|refusal| failure(&refusal))? {
@@ -252,7 +240,7 @@ impl Broker {
 
 /// Whole batches, at least one; a read that fails gives none, and is tried again.
 fn slice(view: &partition_log::ReadView, from: Offset, upto: Offset) -> Option<FileSlice> {
-    view.read(to_log(from), to_log(upto), PARTITION_BYTES_MAX, FirstBatch::Whole)
+    view.read(from, upto, PARTITION_BYTES_MAX, FirstBatch::Whole)
         .ok()?
 }
 

@@ -4,7 +4,7 @@
 
 use broker_core::transaction::{Producer, Record, State, Transaction, Version};
 use bytes::Bytes;
-use metadata::ids::ProducerId;
+use ids::ProducerId;
 use wire::internal::transaction_log::PartitionsSchema;
 use wire::internal::{
     TransactionLogKey, TransactionLogValue, decode_key, decode_value, encode_key, encode_value,

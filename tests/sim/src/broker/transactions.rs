@@ -11,8 +11,8 @@ use broker_core::shard::Unwritten;
 use broker_core::transaction::{
     self, Add, Adding, Answer, Marked, Marker, Marking, Refusal, TopicPartition, Version,
 };
-use metadata::ids::{LeaderEpoch, PartitionId, PartitionIndex};
-use partition_log::{Entrant, Guard, Guarded, ProducerEpoch, ProducerId};
+use ids::{LeaderEpoch, PartitionId, PartitionIndex, ProducerId};
+use partition_log::{Entrant, Guard, Guarded, ProducerEpoch};
 
 use super::posts::{Asked, Asker};
 use super::waits::{Errand, Place};
@@ -48,7 +48,7 @@ impl Broker {
             Some(
                 hosted
                     .log
-                    .guard(entrant, partition_log::LeaderEpoch(under.0), Self::wall(at)),
+                    .guard(entrant, ids::LeaderEpoch(under.0), Self::wall(at)),
             )
         });
         let guard = match guarded.unwrap_or(Guarded::Settled(Guard::NONE)) {

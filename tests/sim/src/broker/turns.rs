@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use broker_core::{follow, lifecycle, witness};
-use metadata::ids::PartitionId;
+use ids::PartitionId;
 
 use super::hosted::Hosted;
 use super::posts::Groups;

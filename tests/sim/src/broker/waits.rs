@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use broker_core::fetch::{Bound, Isolation, Wake, woken_by};
 use broker_core::fetcher::{self, Fetch};
-use broker_core::offsets::{HighWatermark, LogEnd, LogStart, Offset};
+use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::pipeline::{self, Pipeline};
 use broker_core::replica::Proposal;
-use broker_core::time::Moment;
 use broker_core::transaction::{TopicPartition, TransactionalId};
 use broker_core::witness::Neighbour;
 use bytes::Bytes;
-use metadata::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionId};
+use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 use partition_log::Guard;
 
 use crate::message::{CallKey, ClientAnswer, ClientRequest, StreamKey};

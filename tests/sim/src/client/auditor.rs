@@ -7,8 +7,7 @@ use std::time::Duration;
 use broker_core::coordinator::Kind;
 use broker_core::fetch::Isolation;
 use broker_core::group::{self, Fetch, FetchTopic, Stability};
-use broker_core::offsets::Offset;
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, Offset, PartitionId};
 use wire::batch::{Batches, Marker};
 
 use super::errands::{Errand, Errands};

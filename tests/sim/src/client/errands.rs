@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use broker_core::coordinator::{self, Kind};
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, PartitionId};
 
 use super::links::Links;
 use crate::chance::Chance;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use metadata::ids::{BrokerId, MetadataOffset, PartitionId};
+use ids::{BrokerId, MetadataOffset, PartitionId};
 
 use crate::chance::Chance;
 use crate::message::{ClientAsk, ClientRequest, NodeId, Place, Purpose, StreamKey, Word};

@@ -13,7 +13,7 @@ use broker_core::group::{
 };
 use broker_core::shard::Unwritten;
 use bytes::Bytes;
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, PartitionId};
 
 use super::links::Links;
 use crate::chance::Chance;
@@ -409,8 +409,8 @@ fn parts_of(bytes: &[u8]) -> Vec<PartitionId> {
     let part = |bytes: &[u8]| {
         let (topic, index) = bytes.split_first_chunk::<16>()?;
         Some(PartitionId {
-            topic: metadata::ids::TopicId(metadata::uuid::Uuid::from_bytes(*topic)),
-            index: metadata::ids::PartitionIndex(i32::from_be_bytes(index.try_into().ok()?)),
+            topic: ids::TopicId(ids::Uuid::from_bytes(*topic)),
+            index: ids::PartitionIndex(i32::from_be_bytes(index.try_into().ok()?)),
         })
     };
     bytes.chunks(20).filter_map(part).collect()

@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use broker_core::offsets::Offset;
 use bytes::Bytes;
-use metadata::ids::{BrokerId, PartitionId, ProducerId};
+use ids::{BrokerId, Offset, PartitionId, ProducerId};
 use wire::batch::{BatchBuilder, ProducerState};
 use wire::codec::Codec;
 

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker_core::fetch::Isolation;
-use broker_core::offsets::Offset;
 use bytes::Bytes;
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, Offset, PartitionId};
 use wire::batch::Batches;
 
 use super::links::Links;

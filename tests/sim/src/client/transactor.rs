@@ -14,7 +14,7 @@ use broker_core::shard::Unwritten;
 use broker_core::transaction::{
     Add, Adding, Answer, Decision, End, Init, Producer, Refusal, Request, Timeout, TransactionalId, Version,
 };
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, PartitionId};
 use wire::batch::{BatchBuilder, ProducerState};
 use wire::codec::Codec;
 

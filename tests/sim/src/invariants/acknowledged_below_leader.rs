@@ -5,8 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::offsets::Offset;
-use metadata::ids::{LeaderEpoch, PartitionId};
+use ids::{LeaderEpoch, Offset, PartitionId};
 
 use super::Invariant;
 use crate::fact::Fact;

@@ -1,6 +1,6 @@
 //! Whoever becomes the active controller has applied everything that was ever committed before.
 
-use metadata::ids::MetadataOffset;
+use ids::MetadataOffset;
 
 use super::Invariant;
 use crate::fact::Fact;

@@ -38,7 +38,7 @@ impl Invariant for BestLogElected {
 
 #[cfg(test)]
 mod tests {
-    use metadata::ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex, TopicId};
+    use ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex, TopicId};
     use metadata::image::LogReach;
 
     use super::*;

@@ -43,8 +43,8 @@ impl Invariant for EverybodyCanRead {
 
 #[cfg(test)]
 mod tests {
+    use ids::{BrokerEpoch, BrokerId, ControllerId, IncarnationId, MetadataOffset};
     use metadata::feature::first_release;
-    use metadata::ids::{BrokerEpoch, BrokerId, ControllerId, IncarnationId, MetadataOffset};
     use metadata::image::{Broker, Image};
 
     use super::*;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 
 use super::Invariant;
 use crate::fact::Fact;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use metadata::ids::MetadataOffset;
+use ids::MetadataOffset;
 use metadata::image::Image;
 
 use super::Invariant;

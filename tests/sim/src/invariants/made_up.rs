@@ -4,15 +4,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use broker_core::offsets::Offset;
 use broker_core::transaction::Decision;
-use metadata::ids::{
-    BrokerEpoch, BrokerId, ControllerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset,
-    PartitionEpoch, PartitionId, PartitionIndex, Term, TopicId,
+use ids::{
+    BrokerEpoch, BrokerId, ControllerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, Offset,
+    PartitionEpoch, PartitionId, PartitionIndex, Term, TopicId, Uuid,
 };
 use metadata::image::{Image, Partition};
 use metadata::record::{BrokerRegistered, LeaderRecovery, PartitionCreated, Record};
-use metadata::uuid::Uuid;
 
 use super::all;
 use crate::fact::{
@@ -85,7 +83,7 @@ fn registered(broker: i32, fenced: bool) -> Record {
 fn image(next_offset: i64, second_is_fenced: bool, partition: Partition) -> Arc<Image> {
     let header = metadata::dump::DumpHeader {
         next_offset: MetadataOffset(next_offset),
-        last_term: metadata::ids::Term(1),
+        last_term: ids::Term(1),
     };
     let records = [
         registered(1, false),

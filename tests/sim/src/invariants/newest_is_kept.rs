@@ -3,8 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker_core::offsets::Offset;
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, Offset, PartitionId};
 
 use super::Invariant;
 use crate::fact::{Fact, KeyedBatch, KeyedRecord};

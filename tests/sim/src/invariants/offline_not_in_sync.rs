@@ -1,7 +1,7 @@
 //! A replica whose log directory failed is in no in-sync set and does not lead, except as the last member that nobody
 //! replaces while eligible leader replicas are off.
 
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 
 use super::Invariant;
 use crate::fact::Fact;

@@ -7,8 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use broker_core::offsets::Offset;
-use metadata::ids::{LeaderEpoch, TopicId};
+use ids::{LeaderEpoch, Offset, TopicId};
 use metadata::image::Image;
 
 use super::Invariant;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::ids::{BrokerId, LeaderEpoch, PartitionId};
+use ids::{BrokerId, LeaderEpoch, PartitionId};
 
 use super::Invariant;
 use crate::fact::Fact;

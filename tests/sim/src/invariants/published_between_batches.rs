@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::ids::MetadataOffset;
+use ids::MetadataOffset;
 
 use super::Invariant;
 use crate::fact::Fact;

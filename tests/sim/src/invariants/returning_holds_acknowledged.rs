@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use broker_core::offsets::Offset;
-use metadata::ids::PartitionId;
+use ids::{Offset, PartitionId};
 use metadata::image::Image;
 
 use super::Invariant;

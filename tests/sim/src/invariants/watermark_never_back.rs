@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::offsets::Offset;
-use metadata::ids::PartitionId;
+use ids::{Offset, PartitionId};
 
 use super::Invariant;
 use crate::fact::{Fact, Incarnation};

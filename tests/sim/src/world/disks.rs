@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use host::{Disk, SimDisk, SyncFault};
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 
 use crate::broker::Broker;
 use crate::chance::Chance;

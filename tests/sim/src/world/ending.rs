@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::offsets::Offset;
 use controller_core::driver::event::Entry;
+use ids::{BrokerId, Offset, PartitionId};
 use metadata::batch::MetadataBatch;
-use metadata::ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 use partition_log::FirstBatch;
 
@@ -385,7 +384,7 @@ impl World {
             if next.0 == from.0 {
                 break;
             }
-            from = partition_log::Offset(next.0);
+            from = ids::Offset(next.0);
             seen.extend(records);
         }
         seen

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use controller_core::command::{Command, DeleteTopics, TopicRef};
 use host::SimDisk;
+use ids::BrokerId;
 use metadata::dump::dump;
-use metadata::ids::BrokerId;
 use metadata::image::{Image, Partition};
 
 use crate::fact::Fact;
@@ -551,7 +551,7 @@ impl World {
     fn tally_tainted(&mut self, image: &Image) {
         let brokers = &self.brokers;
         let is_missing = |id: &i32, boot: &mut u32| {
-            let broker = metadata::ids::BrokerId(*id);
+            let broker = ids::BrokerId(*id);
             let Some(slot) = brokers.get(id).filter(|slot| *boot < slot.boot) else {
                 return true;
             };

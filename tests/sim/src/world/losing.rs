@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use controller_core::command::Survey;
+use ids::{BrokerId, PartitionId};
 use metadata::delta::Delta;
-use metadata::ids::{BrokerId, PartitionId};
 use metadata::image::{Image, LogReach};
 use partition_log::FirstBatch;
 
@@ -124,9 +124,7 @@ impl World {
             while let Some(slice) = view.read(from, log.log_end(), u32::MAX, FirstBatch::Whole).ok()? {
                 let read = slice.read().ok()?;
                 all.extend_from_slice(&read);
-                from.0 = crate::client::records(id, broker_core::offsets::Offset(from.0), read.into())
-                    .1
-                    .0;
+                from.0 = crate::client::records(id, ids::Offset(from.0), read.into()).1.0;
             }
             Some(all)
         };

@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use controller_core::settings::Settings;
 use host::{SimDisk, WallMs};
-use metadata::ids::{BrokerId, ControllerId, MetadataOffset, PartitionId, Term};
+use ids::{BrokerId, ControllerId, MetadataOffset, PartitionId, Term};
 use metadata::image::Image;
 
 use crate::agenda::Agenda;

@@ -1,7 +1,7 @@
 //! An administrator gives partitions other replicas while they are used, more or fewer, and changes his mind.
 
 use controller_core::command::{Command, Reassign, Reassignment};
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 use metadata::image::Partition;
 
 use crate::chance::Chance;

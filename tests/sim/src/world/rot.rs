@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use host::{Disk, EntryKind, SimDisk};
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 use wire::batch::{Batches, HEADER_SIZE};
 
 use crate::chance::Chance;

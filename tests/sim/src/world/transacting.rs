@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use metadata::ids::{BrokerId, PartitionId};
+use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 
 use super::{Slot, World};

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use futures::SinkExt;
-use metadata::uuid::Uuid;
+use ids::Uuid;
 use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::session_client::SessionClient;
 use millrace_proto::v1::{self, broker_says, controller_says};

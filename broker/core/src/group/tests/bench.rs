@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use metadata::ids::TopicId;
+use ids::{Moment, TopicId};
 
 use crate::group::{
     Client, Commit, CommittedOffset, Described, Effect, Event, Expired, Fetch, FetchTopic, Generation,
@@ -12,7 +12,6 @@ use crate::group::{
     Settings, Shard, Stability, Sync, Transactional,
 };
 use crate::shard::{Outcome, ReplyId, Stamp, WriteId};
-use crate::time::Moment;
 
 pub const GROUP: &str = "g";
 pub const TOPIC: &str = "t";
@@ -168,7 +167,7 @@ impl Bench {
         self.now = until;
     }
 
-    pub fn topics_deleted(&mut self, topics: BTreeSet<metadata::ids::TopicId>) {
+    pub fn topics_deleted(&mut self, topics: BTreeSet<ids::TopicId>) {
         self.step(Event::TopicsDeleted(topics));
     }
 

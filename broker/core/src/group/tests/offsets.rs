@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::ids::TopicId;
-use metadata::uuid::Uuid;
+use ids::{TopicId, Uuid};
 
 use super::bench::{Bench, GROUP, commit, fetch, settings};
 use crate::group::{Commit, CommittedOffset, Fetch, Generation, Refusal, Reply, Request, Stability};

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::ids::{LeaderEpoch, ProducerId, TopicId};
-use metadata::uuid::Uuid;
+use ids::{LeaderEpoch, ProducerId, TopicId, Uuid};
 
 use super::bench::{Bench, GROUP, TOPIC, commit, fetch, settings};
 use crate::group::{Commit, Reply, Request, Stability, Staging};

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use metadata::ids::{LeaderEpoch, ProducerId};
+use ids::{LeaderEpoch, Moment, ProducerId};
 
 use crate::shard::{Outcome, ReplyId, Stamp, WriteId};
-use crate::time::Moment;
 use crate::transaction::{
     Add, Adding, Answer, Decision, Effect, End, Event, Init, Marked, Marking, Notice, Producer, Record,
     Refusal, Reply, Request, Settings, Shard, Timeout, TopicPartition, Transaction, Version,

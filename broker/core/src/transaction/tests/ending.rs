@@ -1,6 +1,6 @@
 //! From a decision to its last marker, and what comes meanwhile.
 
-use metadata::ids::LeaderEpoch;
+use ids::LeaderEpoch;
 
 use super::bench::{Bench, ID, add, adding, end, init, partitions};
 use crate::shard::{Outcome, TOMBSTONES_BYTES_MAX, Unwritten};

@@ -1,6 +1,6 @@
 //! Who the producer of an id is: fencing, repeated requests, and epochs that run out.
 
-use metadata::ids::ProducerId;
+use ids::ProducerId;
 
 use super::bench::{Bench, ID, add, adding, end, init};
 use crate::shard::{Outcome, Unwritten};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use controller_core::command::{Command, ElectLeaders, ElectionKind};
 use controller_core::driver::event::TICK_INTERVAL_MS;
 use controller_core::refusal::PartitionName;
-use metadata::ids::{BrokerId, LeaderEpoch};
+use ids::{BrokerId, LeaderEpoch};
 use metadata::image::LogReach;
 
 use super::{Line, Player};

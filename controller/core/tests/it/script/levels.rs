@@ -1,8 +1,8 @@
 //! What scripts say about feature levels.
 
 use controller_core::command::{Command, FeatureUpdate, UpdateFeatures, UpgradeType};
+use ids::ControllerId;
 use metadata::feature::{self, Ranges};
-use metadata::ids::ControllerId;
 use metadata::record::{LevelRange, Record};
 
 use super::{Line, Player};

@@ -1,6 +1,6 @@
 //! What scripts say about brokers that watch each other.
 
-use metadata::ids::BrokerId;
+use ids::BrokerId;
 use metadata::testimony::Sign;
 
 use super::{Line, Player};

@@ -9,9 +9,10 @@ use std::path::Path;
 use std::process::Stdio;
 
 use host::{Disk as _, OsDisk, Process};
+use ids::Uuid;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
-use wire::{ApiVersion, Uuid};
+use wire::ApiVersion;
 
 use super::batch::Template;
 use super::link::Links;

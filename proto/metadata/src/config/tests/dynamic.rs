@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::config::{NodeConfig, Problem, connections_by_address, listener_value, validate_override};
-use crate::ids::BrokerId;
 use crate::record::ConfigResource;
+use ids::BrokerId;
 
 const ONE: ConfigResource = ConfigResource::Broker(BrokerId(1));
 const ALL: ConfigResource = ConfigResource::ClusterDefault;

@@ -3,8 +3,9 @@
 //! Must not know what the things they name contain.
 
 use std::fmt;
+use std::str::FromStr;
 
-use crate::uuid::Uuid;
+use crate::uuid::{ParseUuidError, Uuid};
 
 macro_rules! number {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {
@@ -37,6 +38,14 @@ macro_rules! identity {
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 fmt::Display::fmt(&self.0, f)
+            }
+        }
+
+        impl FromStr for $name {
+            type Err = ParseUuidError;
+
+            fn from_str(text: &str) -> Result<Self, ParseUuidError> {
+                text.parse().map(Self)
             }
         }
 
@@ -97,6 +106,27 @@ identity!(
     /// Drawn by a broker process at every start: tells a restart from a retry (R1.1).
     IncarnationId
 );
+
+/// The position of a record in its partition. It is never negative in a log, but a request may contain any value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Offset(pub i64);
+
+impl Offset {
+    /// The offset of the first record of a new log.
+    pub const ZERO: Self = Self(0);
+
+    /// Returns the following offset. It saturates, because clients choose offsets.
+    #[must_use]
+    pub fn next(self) -> Self {
+        Self(self.0.saturating_add(1))
+    }
+}
+
+impl fmt::Display for Offset {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.0, f)
+    }
+}
 
 /// One partition of one topic incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -3,6 +3,10 @@
 use std::fmt;
 use std::str::FromStr;
 
+use base64::Engine as _;
+use base64::display::Base64Display;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+
 /// A 128-bit identifier. Text form: 22 characters of base64url without padding, as Kafka prints it.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Uuid(pub u128);
@@ -10,13 +14,20 @@ pub struct Uuid(pub u128);
 /// The text is not 22 characters of base64url.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not an id: 22 characters of A-Z a-z 0-9 - _ are expected")]
-pub struct NotAnId;
+pub struct ParseUuidError;
 
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+/// The length of the text form.
+const TEXT_LEN: usize = 22;
 
 impl Uuid {
     /// The id of nothing: "absent" on Kafka's wire.
     pub const ZERO: Self = Self(0);
+
+    /// Returns true for [`Uuid::ZERO`].
+    #[must_use]
+    pub fn is_zero(self) -> bool {
+        self == Self::ZERO
+    }
 
     /// Big-endian bytes, as on Kafka's wire.
     #[must_use]
@@ -26,7 +37,7 @@ impl Uuid {
 
     /// From big-endian bytes.
     #[must_use]
-    pub fn from_bytes(bytes: [u8; 16]) -> Self {
+    pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(u128::from_be_bytes(bytes))
     }
 
@@ -40,17 +51,7 @@ impl Uuid {
 
 impl fmt::Display for Uuid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // 128 bits are 21 groups of six and one of two, which is padded with four zero bits.
-        let mut text = [0u8; 22];
-        for (i, slot) in text.iter_mut().enumerate() {
-            let six = if i == 21 {
-                (self.0 << 4) & 0x3F
-            } else {
-                (self.0 >> (122 - 6 * i)) & 0x3F
-            };
-            *slot = ALPHABET[usize::try_from(six).expect("six bits fit")];
-        }
-        f.write_str(std::str::from_utf8(&text).expect("the alphabet is ASCII"))
+        Base64Display::new(&self.to_bytes(), &BASE64_URL_SAFE_NO_PAD).fmt(f)
     }
 }
 
@@ -61,25 +62,14 @@ impl fmt::Debug for Uuid {
 }
 
 impl FromStr for Uuid {
-    type Err = NotAnId;
+    type Err = ParseUuidError;
 
-    fn from_str(text: &str) -> Result<Self, NotAnId> {
-        if text.len() != 22 {
-            return Err(NotAnId);
+    fn from_str(text: &str) -> Result<Self, ParseUuidError> {
+        if text.len() != TEXT_LEN {
+            return Err(ParseUuidError);
         }
-        let mut bits: u128 = 0;
-        for (i, byte) in text.bytes().enumerate() {
-            let six = ALPHABET.iter().position(|&a| a == byte).ok_or(NotAnId)? as u128;
-            if i == 21 {
-                if six & 0xF != 0 {
-                    return Err(NotAnId);
-                }
-                bits = (bits << 2) | (six >> 4);
-            } else {
-                bits = (bits << 6) | six;
-            }
-        }
-        Ok(Self(bits))
+        let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).map_err(|_| ParseUuidError)?;
+        bytes.try_into().map(Self::from_bytes).map_err(|_| ParseUuidError)
     }
 }
 
@@ -97,7 +87,34 @@ mod tests {
 
     #[test]
     fn stray_bits_in_the_last_character_are_refused() {
-        assert_eq!("AAAAAAAAAAAAAAAAAAAAAB".parse::<Uuid>(), Err(NotAnId));
+        assert_eq!("AAAAAAAAAAAAAAAAAAAAAB".parse::<Uuid>(), Err(ParseUuidError));
+    }
+
+    #[test]
+    fn text_uses_the_url_safe_alphabet() {
+        let id = Uuid::from_bytes([0xfb, 0xff, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 0xff]);
+        assert_eq!(id.to_string(), "-_8AAQIDBAUGBwgJCgsM_w");
+        assert_eq!("-_8AAQIDBAUGBwgJCgsM_w".parse(), Ok(id));
+    }
+
+    #[test]
+    fn bytes_are_big_endian() {
+        let id = Uuid(0x0123_4567_89ab_cdef_fedc_ba98_7654_3210);
+        assert_eq!(id.to_string(), "ASNFZ4mrze_-3LqYdlQyEA");
+        assert_eq!(id.to_bytes()[..2], [0x01, 0x23]);
+    }
+
+    #[test]
+    fn text_of_another_length_or_alphabet_is_rejected() {
+        for text in [
+            "",
+            "AAAA",
+            "AAAAAAAAAAAAAAAAAAAAA+",
+            "AAAAAAAAAAAAAAAAAAAAAA==",
+            "AAAAAAAAAAAAAAAAAAAA==",
+        ] {
+            assert_eq!(text.parse::<Uuid>(), Err(ParseUuidError), "{text}");
+        }
     }
 
     proptest! {

@@ -1,8 +1,8 @@
-//! Time as an argument. Nothing here asks a clock.
+//! A reading of the monotonic clock. Pure crates receive it as an argument.
 
 use std::time::Duration;
 
-/// A point on the shell's monotonic clock, counted from the start of the process.
+/// A point on the monotonic clock, counted from the start of the process. Moments of different processes are not comparable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Moment(Duration);
 
@@ -20,6 +20,18 @@ impl Moment {
     #[must_use]
     pub const fn since_start(self) -> Duration {
         self.0
+    }
+
+    /// The moment `nanos` nanoseconds after the start of the process.
+    #[must_use]
+    pub const fn from_nanos(nanos: u64) -> Self {
+        Self(Duration::from_nanos(nanos))
+    }
+
+    /// Nanoseconds since the start of the process, saturating. This form fits into an atomic.
+    #[must_use]
+    pub fn as_nanos(self) -> u64 {
+        u64::try_from(self.0.as_nanos()).unwrap_or(u64::MAX)
     }
 
     /// How long after `earlier`; nothing if `earlier` is in fact later, for arrival stamps may be taken out of order.
