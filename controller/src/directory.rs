@@ -10,9 +10,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use host::{Disk, Entropy, LockGuard, replace_file};
+use ids::meta_properties::{MetaProperties, MetaPropertiesError};
 use ids::{ControllerId, DirectoryId, Uuid};
 
-use crate::meta_properties::{self, Illegible, MetaProperties};
+use crate::meta_properties;
 
 const META: &str = "meta.properties";
 const META_BYTES_MAX: u64 = 64 * 1024;
@@ -190,11 +191,11 @@ impl Directory {
         };
         match meta_properties::read(&bytes, self.node, expected_cluster) {
             Ok(known) => {
-                self.id = known.directory_id.map_or(self.id, DirectoryId);
+                self.id = known.directory_id.unwrap_or(self.id);
                 self.known = known;
             }
-            Err(Illegible::Damaged(why)) => self.unnamed = Some(why),
-            Err(Illegible::Foreign(why)) => {
+            Err(MetaPropertiesError::Damaged(why)) => self.unnamed = Some(why),
+            Err(MetaPropertiesError::Foreign(why)) => {
                 return Err(Unfit::Foreign {
                     dir: self.path.clone(),
                     why,
@@ -205,8 +206,9 @@ impl Directory {
     }
 
     fn write(&mut self) -> io::Result<()> {
-        self.known.directory_id = Some(self.id.0);
-        let text = self.known.render(self.node);
+        self.known.directory_id = Some(self.id);
+        self.known.node_id = self.node.0;
+        let text = format!("#\n{}", self.known.render());
         replace_file(self.disk.as_ref(), &self.path.join(META), text.as_bytes())
     }
 }

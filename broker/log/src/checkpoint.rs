@@ -1,4 +1,4 @@
-//! Kafka's small text files: checkpoints, `partition.metadata`, `meta.properties`, the clean-shutdown marker.
+//! Kafka's small text files: checkpoints, `partition.metadata`, the clean-shutdown marker.
 //!
 //! Pure text in and out, with the exact bytes that Kafka writes and reads (L-1, L-3, L-4, L-5). A file that cannot be
 //! understood is `None`: each caller knows what a missing one means. Must not: touch the disk.
@@ -8,18 +8,7 @@ use std::fmt::Write;
 
 use crate::epochs::EpochStart;
 use crate::types::TopicPartition;
-use ids::{DirectoryId, IncarnationId, LeaderEpoch, Offset, TopicId};
-
-/// Whose directory it is, as its `meta.properties` says.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MetaProperties {
-    /// The cluster.
-    pub cluster_id: String,
-    /// The node.
-    pub node_id: i32,
-    /// The directory; Kafka before 3.7 did not write it.
-    pub directory_id: Option<DirectoryId>,
-}
+use ids::{IncarnationId, LeaderEpoch, Offset, TopicId};
 
 /// The marker of a clean shutdown (L-5).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -97,49 +86,6 @@ pub(crate) fn parse_topic(text: &str) -> Option<TopicId> {
     let topic = lines.next()?.strip_prefix("topic_id:")?.trim();
     (version == "0").then_some(())?;
     topic.parse().ok()
-}
-
-/// The contents of `meta.properties`.
-pub(crate) fn write_meta_properties(meta: &MetaProperties) -> String {
-    let directory_id = meta.directory_id.map(|id| format!("directory.id={id}\n"));
-    format!(
-        "cluster.id={}\n{}node.id={}\nversion=1\n",
-        meta.cluster_id,
-        directory_id.unwrap_or_default(),
-        meta.node_id
-    )
-}
-
-/// Reads what [`write_meta_properties`] writes, and what Kafka writes, which may have comments and more keys.
-///
-/// # Errors
-/// What is wrong, in words.
-pub(crate) fn parse_meta_properties(text: &str) -> Result<MetaProperties, String> {
-    let pairs: BTreeMap<&str, String> = text
-        .lines()
-        .map(str::trim)
-        .filter(|line| !line.is_empty() && !line.starts_with(['#', '!']))
-        .filter_map(|line| line.split_once('='))
-        // Java escapes these characters in values.
-        .map(|(key, value)| (key.trim(), value.trim().replace('\\', "")))
-        .collect();
-    let get = |key: &str| pairs.get(key).ok_or_else(|| format!("{key} is missing"));
-    if get("version")? != "1" {
-        return Err(format!("version {} where 1 is known", get("version")?));
-    }
-    let node_id = get("node.id")?;
-    let directory_id = |id: &String| {
-        id.parse()
-            .ok()
-            .ok_or_else(|| format!("directory.id {id} is no id"))
-    };
-    Ok(MetaProperties {
-        cluster_id: get("cluster.id")?.clone(),
-        node_id: node_id
-            .parse()
-            .map_err(|_| format!("node.id {node_id} is no number"))?,
-        directory_id: pairs.get("directory.id").map(directory_id).transpose()?,
-    })
 }
 
 /// The contents of `.kafka_cleanshutdown`.
@@ -243,37 +189,6 @@ mod tests {
         );
         assert_eq!(parse_topic("version: 1\ntopic_id: ASNFZ4mrze_-3LqYdlQyEA"), None);
         assert_eq!(parse_topic(""), None);
-    }
-
-    #[test]
-    fn a_directorys_identity_is_read_as_kafka_writes_it() {
-        let text = "#\n#Sun Nov 29 19:00:00 UTC 2026\ncluster.id=x\\:y\ndirectory.id=ASNFZ4mrze_-3LqYdlQyEA\n\
-                    node.id=101\nversion=1\n";
-        let meta = parse_meta_properties(text).unwrap();
-        assert_eq!((meta.cluster_id.as_str(), meta.node_id), ("x:y", 101));
-        let before_3_7 = parse_meta_properties("version=1\ncluster.id=x\nnode.id=2\n").unwrap();
-        assert_eq!(before_3_7.directory_id, None);
-        assert_eq!(
-            parse_meta_properties("version=1\ncluster.id=x\nnode.id=2\ndirectory.id=\n").unwrap_err(),
-            "directory.id  is no id"
-        );
-
-        let ours = write_meta_properties(&MetaProperties {
-            cluster_id: "c".into(),
-            ..meta
-        });
-        assert_eq!(
-            ours,
-            "cluster.id=c\ndirectory.id=ASNFZ4mrze_-3LqYdlQyEA\nnode.id=101\nversion=1\n"
-        );
-        assert_eq!(
-            parse_meta_properties("version=1\n").unwrap_err(),
-            "node.id is missing"
-        );
-        assert_eq!(
-            parse_meta_properties("version=0\n").unwrap_err(),
-            "version 0 where 1 is known"
-        );
     }
 
     #[test]

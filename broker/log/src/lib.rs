@@ -36,12 +36,12 @@ mod recovery;
 mod segment;
 mod types;
 
-pub use checkpoint::{CleanShutdown, MetaProperties};
+pub use checkpoint::CleanShutdown;
 pub use cleaner::{
     Cleaned, CleanerLimits, Cleaning, KeyRoom, Pacer, Progress, Replacement, Tombstones, Wanted,
 };
 pub use config::{CleanupPolicy, Compaction, LogConfig, StoredCompression, TimestampKind};
-pub use dir::{DirOwner, LogDir, LogDirError, PartitionDir};
+pub use dir::{DirIdentity, DirOwner, LogDir, LogDirError, PartitionDir};
 pub use epochs::{EpochEnd, EpochHistory, EpochStart};
 pub use errors::{AppendError, AppendRefusal, CleaningStop, LogFault, ReadError, RecordError, RecordFlaw};
 pub use files::LogHost;

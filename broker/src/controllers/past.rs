@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use host::{Disk, replace_file};
-use metadata::config::{parse_properties, render_property};
+use ids::properties::{parse_properties, render_property};
 use metadata::dump::DumpHeader;
 use millrace_proto::v1::Followed;
 use parking_lot::Mutex;

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use metadata::config::{ClientSettings, is_filled_in, render_property};
+use ids::properties::render_property;
+use metadata::config::{ClientSettings, is_filled_in};
 use sasl::Login;
 use tls::Tls;
 

@@ -1,9 +1,12 @@
-//! The ID, offset, epoch and time types that all other crates share.
+//! The ID, offset, epoch and time types that all other crates share, and `meta.properties`, the file that stores a
+//! directory's IDs in the Java properties format.
 //!
 //! This crate is pure: it reads no clock and generates no random IDs.
 
+pub mod meta_properties;
 mod moment;
 mod newtypes;
+pub mod properties;
 mod uuid;
 
 pub use self::moment::Moment;

@@ -2,12 +2,23 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::checkpoint::{self, MetaProperties};
 use crate::errors::LogFault;
 use crate::files::{LogHost, read_if_there};
 use ids::DirectoryId;
+use ids::meta_properties::MetaProperties;
 
 const META_PROPERTIES: &str = "meta.properties";
+
+/// The owner and the ID of a log directory, from its `meta.properties`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DirIdentity {
+    /// The cluster.
+    pub cluster_id: String,
+    /// The node.
+    pub node_id: i32,
+    /// Kafka before 3.7 wrote none.
+    pub directory_id: Option<DirectoryId>,
+}
 
 /// Who opens a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +72,7 @@ pub enum LogDirError {
 }
 
 /// What the directory says; `None` if it says nothing yet.
-pub(super) fn read(host: &LogHost, path: &Path) -> Result<Option<MetaProperties>, LogDirError> {
+pub(super) fn read(host: &LogHost, path: &Path) -> Result<Option<DirIdentity>, LogDirError> {
     let file = path.join(META_PROPERTIES);
     let Some(bytes) = read_if_there(host, &file)? else {
         return Ok(None);
@@ -71,17 +82,18 @@ pub(super) fn read(host: &LogHost, path: &Path) -> Result<Option<MetaProperties>
         what,
     };
     let text = host::text_of(&bytes).map_err(|error| unreadable(error.to_string()))?;
-    checkpoint::parse_meta_properties(&text)
-        .map(Some)
-        .map_err(unreadable)
+    let meta = MetaProperties::parse(&text).map_err(|error| unreadable(error.to_string()))?;
+    Ok(Some(DirIdentity {
+        cluster_id: meta
+            .cluster_id
+            .ok_or_else(|| unreadable("it has no cluster.id".to_owned()))?,
+        node_id: meta.node_id,
+        directory_id: meta.directory_id,
+    }))
 }
 
 /// What it says, if `owner` may use it.
-pub(super) fn checked(
-    path: &Path,
-    meta: MetaProperties,
-    owner: &DirOwner,
-) -> Result<MetaProperties, LogDirError> {
+pub(super) fn checked(path: &Path, meta: DirIdentity, owner: &DirOwner) -> Result<DirIdentity, LogDirError> {
     if meta.cluster_id != owner.cluster_id {
         let (path, given) = (path.to_owned(), owner.cluster_id.clone());
         return Err(LogDirError::OtherCluster {
@@ -114,16 +126,12 @@ pub(super) fn new_identity(
         host.entropy.fill(&mut id);
     }
     let meta = MetaProperties {
-        cluster_id: owner.cluster_id.clone(),
+        cluster_id: Some(owner.cluster_id.clone()),
+        founding_id: None,
         node_id: owner.node_id,
         directory_id: Some(DirectoryId(ids::Uuid::from_bytes(id))),
     };
     let file = path.join(META_PROPERTIES);
-    host::replace_file(
-        &*host.disk,
-        &file,
-        checkpoint::write_meta_properties(&meta).as_bytes(),
-    )
-    .map_err(LogFault::io("write", &file))?;
+    host::replace_file(&*host.disk, &file, meta.render().as_bytes()).map_err(LogFault::io("write", &file))?;
     Ok(DirectoryId(ids::Uuid::from_bytes(id)))
 }

@@ -11,14 +11,14 @@ use std::path::{Path, PathBuf};
 use host::{EntryKind, LockGuard};
 
 use self::identity::{checked, new_identity};
-use crate::checkpoint::{self, CleanShutdown, MetaProperties};
+use crate::checkpoint::{self, CleanShutdown};
 use crate::errors::LogFault;
 use crate::files::{LogHost, read_if_there, read_text};
 use crate::recovery::Opening;
 use crate::types::TopicPartition;
 use ids::{DirectoryId, Offset};
 
-pub use self::identity::{DirOwner, LogDirError};
+pub use self::identity::{DirIdentity, DirOwner, LogDirError};
 
 /// A partition's directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,7 +66,7 @@ impl LogDir {
     ///
     /// # Errors
     /// `UnreadableIdentity`, faults of the disk.
-    pub fn identity(host: &LogHost, path: &Path) -> Result<Option<MetaProperties>, LogDirError> {
+    pub fn identity(host: &LogHost, path: &Path) -> Result<Option<DirIdentity>, LogDirError> {
         identity::read(host, path)
     }
 

@@ -17,7 +17,7 @@ use std::time::Duration;
 use host::{
     Disk, Entropy, EntryKind, LockGuard, OsDisk, OsEntropy, WallMs, replace_file, replace_private_file,
 };
-use metadata::config::parse_properties;
+use ids::properties::parse_properties;
 
 use super::authority::Authority;
 use super::certificate::{Certificate, day};

@@ -5,7 +5,8 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use metadata::config::{Role, render_property};
+use ids::properties::render_property;
+use metadata::config::Role;
 
 use super::holder::Holder;
 
@@ -138,7 +139,7 @@ mod tests {
     fn a_client_is_told_where_its_files_are_for_java_and_for_librdkafka() {
         let [.., orders] = holders();
         let text = file(&orders, Path::new("/c"), &[]);
-        let pairs = metadata::config::parse_properties(&text).unwrap();
+        let pairs = ids::properties::parse_properties(&text).unwrap();
         let pairs: Vec<(&str, &str)> = pairs.iter().map(|(key, value)| (&**key, &**value)).collect();
         assert_eq!(
             pairs,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 use host::{OsDisk, replace_file};
-use metadata::config::render_property;
+use ids::properties::render_property;
 
 use super::api::{Api, entry};
 use super::places::{host_of, node_of, place_of, port_of, replicas_of};

@@ -15,7 +15,8 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use host::{Disk, Entropy, LockGuard, OsClock, OsDisk, OsEntropy, replace_file, replace_private_file};
-use metadata::config::{Warning, parse_properties, render_property};
+use ids::properties::{parse_properties, render_property};
+use metadata::config::Warning;
 
 use super::args::{LOCK, UpArgs};
 use super::found::{self, Found};

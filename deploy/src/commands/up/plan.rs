@@ -3,9 +3,10 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
+use ids::properties::render_property;
 use metadata::config::{
     BrokerSettings, ConfigError, ControllerSettings, NodeConfig, NodeId, Secret, Warning, environment_name,
-    is_filled_in, render_property,
+    is_filled_in,
 };
 
 use super::args::UpArgs;

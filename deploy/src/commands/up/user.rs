@@ -8,7 +8,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use host::{Disk as _, Entropy, OsDisk, replace_private_file};
-use metadata::config::{ClientSettings, LoginWith, Secret, parse_properties, render_property};
+use ids::properties::{parse_properties, render_property};
+use metadata::config::{ClientSettings, LoginWith, Secret};
 
 use super::password::{INITIAL_CREDENTIALS, MECHANISM, NAME, drawn, in_initial};
 use super::plan::{OPERATOR, Plan, Role};

@@ -9,12 +9,12 @@ use super::catalogue::{Scope, State, catalogue};
 use super::error::{ConfigError, Problem};
 use super::logins::login_of_client;
 use super::node::{promises_nothing, refused_protection};
-use super::properties::{UNFINISHED, parse_properties};
 use super::sasl::LoginSettings;
 use super::tls::{Reading, TlsSettings};
 use super::value::{Value, ValueType};
 use super::voters::without_brackets;
 use crate::record::SecurityProtocol;
+use ids::properties::{UNFINISHED, parse_properties};
 
 const BOOTSTRAP: &str = "bootstrap.servers";
 const PROTOCOL: &str = "security.protocol";

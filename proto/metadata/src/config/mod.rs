@@ -27,7 +27,6 @@ mod metrics_listener;
 mod node;
 mod overview;
 mod place;
-mod properties;
 mod sasl;
 mod slips;
 mod tls;
@@ -63,7 +62,6 @@ pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, Endpo
 pub use metrics_listener::MetricsListener;
 pub use node::{NodeConfig, NodeId, Origin, Role};
 pub use overview::overview;
-pub use properties::{PropertiesError, parse_properties, render_property};
 pub use sasl::{LoginSettings, LoginWith, SaslMechanism, SaslSettings, TokenSettings, TokenSource};
 pub use slips::is_filled_in;
 pub use tls::{ClientAuth, Secret, Store, StoreType, TlsSettings, TlsVersion};

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use super::catalogue::{Key, Scope, State, catalogue, environment_name};
 use super::error::{ConfigError, Problem, Warning};
-use super::properties::{UNFINISHED, parse_properties};
 use super::sasl::{ENABLED, JAAS, SESSION, SaslMechanism};
 use super::slips::{self, is_filled_in};
 use super::value::{Value, ValueType};
+use ids::properties::{UNFINISHED, parse_properties};
 
 /// Where a value was given. A later one wins over an earlier one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

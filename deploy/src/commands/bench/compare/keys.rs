@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use host::{Disk as _, OsDisk, replace_file};
-use metadata::config::render_property;
+use ids::properties::render_property;
 
 use crate::cluster::access::Access;
 use crate::commands::options::Bootstrap;

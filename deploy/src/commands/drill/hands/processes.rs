@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use host::{Disk as _, Launch, OpenHow, OsDisk, Process};
-use metadata::config::parse_properties;
+use ids::properties::parse_properties;
 use rustix::process::{Signal, pidfd_send_signal};
 use tokio::process::Command;
 

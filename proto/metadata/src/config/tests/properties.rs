@@ -2,7 +2,8 @@
 
 use proptest::prelude::*;
 
-use crate::config::{Decimal, PropertiesError, parse_properties, render_property};
+use crate::config::Decimal;
+use ids::properties::{PropertiesError, parse_properties, render_property};
 
 fn read(text: &str) -> Vec<(String, String)> {
     parse_properties(text).unwrap()

@@ -6,8 +6,7 @@
 use std::fmt;
 
 /// What is wrong where there is a [`PropertiesError`].
-pub(super) const UNFINISHED: &str =
-    "\\u needs four hexadecimal digits; a backslash, as in a path, is written twice";
+pub const UNFINISHED: &str = "\\u needs four hexadecimal digits; a backslash, as in a path, is written twice";
 
 /// A `\u` that is not followed by four hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
