@@ -14,7 +14,9 @@ use controller_core::driver::Driver;
 use controller_core::driver::event::LogPosition;
 use controller_core::settings::Settings;
 use host::{Clock, Disk, Entropy};
-use metadata::config::{ControllerListener, ControllerSettings, MetricsListener, NodeConfig};
+use metadata::config::{
+    ControllerListener, ControllerSettings, MetricsListener, NodeConfig, format_host_port,
+};
 use metadata::image::Image;
 use net::{Listener, Nodes};
 use parking_lot::Mutex;
@@ -274,7 +276,7 @@ fn bind(settings: &ControllerSettings) -> Result<Vec<Listener>, StartError> {
         let shown = format!(
             "{}://{}",
             bind.name,
-            net::written(host.unwrap_or_default(), bind.port)
+            format_host_port(host.unwrap_or_default(), bind.port)
         );
         let failed = |fault| StartError::Listen(shown.clone(), fault);
         let bound = net::bind(host, bind.port).map_err(failed)?;

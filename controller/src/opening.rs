@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use host::{Disk, Entropy, OpenHow};
 use ids::DirectoryId;
-use metadata::config::ControllerSettings;
+use metadata::config::{ControllerSettings, format_host_port};
 use parking_lot::Mutex;
 
 use crate::directory::Directory;
@@ -245,12 +245,12 @@ fn contacts(settings: &ControllerSettings) -> Contacts {
     let (host, port) = settings.advertised.clone();
     let (voters, servers) = (settings.voters.iter(), settings.bootstrap_servers.iter());
     Contacts {
-        own: net::written(&host.unwrap_or_else(net::canonical_name), port),
+        own: format_host_port(&host.unwrap_or_else(net::canonical_name), port),
         listed: voters
-            .map(|voter| (voter.id, net::written(&voter.host, voter.port)))
+            .map(|voter| (voter.id, format_host_port(&voter.host, voter.port)))
             .collect(),
         servers: servers
-            .map(|server| net::written(&server.host, server.port))
+            .map(|server| format_host_port(&server.host, server.port))
             .collect(),
         auto_join: settings.auto_join,
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ids::ControllerId;
-use metadata::config::ControllerSettings;
+use metadata::config::{ControllerSettings, format_host_port};
 use net::Listener;
 use tokio::sync::mpsc;
 
@@ -56,7 +56,7 @@ pub async fn known_elsewhere(settings: &ControllerSettings, listeners: &[Listene
         .into_iter()
         .flatten();
     let is_own = |address: SocketAddr| (listeners.iter()).any(|own| own.is_at(address));
-    (!addresses.any(is_own)).then(|| net::written(&known.host, known.port))
+    (!addresses.any(is_own)).then(|| format_host_port(&known.host, known.port))
 }
 
 /// The process that answers as this controller, if it is another one: it has another directory than `own`.

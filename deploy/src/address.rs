@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use metadata::config::{format_host_port, split_host_port};
+
 /// Where a process listens.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Address {
@@ -31,12 +33,9 @@ impl FromStr for Address {
         let text = text.split_once("://").map_or(text, |(_, address)| address).trim();
         let voter = text.split_once('@').filter(|(id, _)| id.parse::<i32>().is_ok());
         let text = voter.map_or(text, |(_, address)| address);
-        let (host, port) = text.trim_end_matches('/').rsplit_once(':').ok_or_else(bad)?;
-        let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
-        let host = bare.unwrap_or(host);
-        let unclear = bare.is_none() && host.contains(':');
-        let port: u16 = port.parse().ok().filter(|port| *port != 0).ok_or_else(bad)?;
-        if host.is_empty() || unclear {
+        let (host, port) = split_host_port(text.trim_end_matches('/')).ok_or_else(bad)?;
+        let lacks_brackets = host.contains(':') && !text.starts_with('[');
+        if host.is_empty() || port == 0 || lacks_brackets {
             return Err(bad());
         }
         Ok(Self {
@@ -48,7 +47,7 @@ impl FromStr for Address {
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&net::written(&self.host, self.port))
+        f.write_str(&format_host_port(&self.host, self.port))
     }
 }
 

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use host::Disk;
 use ids::{ControllerId, Moment};
-use metadata::config::ControllerAddress;
+use metadata::config::{ControllerAddress, format_host_port};
 use millrace_proto::v1;
 use net::{Nodes, Patience};
 use parking_lot::Mutex;
@@ -68,7 +68,7 @@ struct State {
 impl Controllers {
     /// The controllers at these addresses, which are reached by TLS where `nodes` say how.
     pub fn new(addresses: &[ControllerAddress], nodes: Option<Nodes>) -> Controllers {
-        let written = |address: &ControllerAddress| net::written(&address.host, address.port);
+        let written = |address: &ControllerAddress| format_host_port(&address.host, address.port);
         Controllers {
             configured: addresses.iter().map(written).collect(),
             nodes,

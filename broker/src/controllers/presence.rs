@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 
 use broker_core::lifecycle::Presence;
 use futures::future::select_ok;
-use net::{dial, host_and_port};
+use metadata::config::split_host_port;
+use net::dial;
 
 use super::{Controllers, PATIENCE};
 
@@ -18,7 +19,7 @@ impl Controllers {
         addresses.extend(self.state.lock().more.iter().cloned());
         let dials = addresses.into_iter().map(|address| {
             Box::pin(async move {
-                let (host, port) = host_and_port(&address).ok_or(())?;
+                let (host, port) = split_host_port(&address).ok_or(())?;
                 let dialled = dial(host, port, PATIENCE.dial).await;
                 dialled.map(drop).map_err(drop)
             })

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use ids::Uuid;
+use metadata::config::split_host_port;
 use millrace_proto::v1;
 
 use super::member::Quorum;
@@ -127,5 +128,5 @@ impl Quorum {
 fn is_loopback(address: &str) -> bool {
     let is_it =
         |host: &str| host == "localhost" || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback());
-    net::host_and_port(address).is_some_and(|(host, _)| is_it(host))
+    split_host_port(address).is_some_and(|(host, _)| is_it(host))
 }

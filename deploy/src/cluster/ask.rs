@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use metadata::config::format_host_port;
 use serde::Serialize;
 use wire::ErrorCode;
 use wire::messages::describe_cluster::DescribeClusterBroker;
@@ -117,7 +118,7 @@ pub async fn cluster(client: &mut Client) -> Result<ClusterView, Failure> {
 /// A port that is none is shown as it is told.
 fn endpoint(host: &str, port: i32) -> String {
     match u16::try_from(port) {
-        Ok(port) => net::written(host, port),
+        Ok(port) => format_host_port(host, port),
         Err(_) => format!("{host}:{port}"),
     }
 }

@@ -7,10 +7,10 @@ use hyper_util::rt::TokioIo;
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::service_fn;
 
-use crate::address::host_and_port;
 use crate::dial::dial;
 use crate::nodes::Nodes;
 use crate::stream::Stream;
+use metadata::config::split_host_port;
 
 /// How long another node may be silent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub fn endpoint(address: &str, patience: Patience) -> Endpoint {
 
 async fn connect(address: &str, nodes: Option<&Nodes>, patience: Duration) -> io::Result<Stream> {
     let no_address = || io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is no host:port"));
-    let (host, port) = host_and_port(address).ok_or_else(no_address)?;
+    let (host, port) = split_host_port(address).ok_or_else(no_address)?;
     let stream = dial(host, port, patience).await?;
     let Some(nodes) = nodes else {
         return Ok(Stream::Plain(stream));

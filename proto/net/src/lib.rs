@@ -2,7 +2,6 @@
 //!
 //! What must never be in it: a message, a retry, a decision about what somebody may do.
 
-mod address;
 mod called;
 mod channel;
 mod dial;
@@ -17,7 +16,6 @@ mod nodes;
 mod resolve;
 mod stream;
 
-pub use address::{host_and_port, written};
 pub use called::{Called, Caller};
 pub use channel::{Patience, channel, endpoint};
 pub use dial::dial;

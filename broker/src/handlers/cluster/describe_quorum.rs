@@ -4,6 +4,7 @@
 
 use ids::Uuid;
 use metadata::access::Operation;
+use metadata::config::split_host_port;
 use millrace_proto::v1;
 use wire::ErrorCode;
 use wire::messages::describe_quorum::{
@@ -98,13 +99,13 @@ fn partition(status: &v1::StatusReply, now_ms: i64) -> ResponsePartitionData {
 }
 
 fn node(voter: &v1::VoterStatus, listener: &str) -> Node {
-    let (host, port) = voter.address.rsplit_once(':').unwrap_or((&voter.address, ""));
+    let (host, port) = split_host_port(&voter.address).unwrap_or((&voter.address, 0));
     Node {
         node_id: voter.id,
         listeners: vec![Listener {
             name: listener.to_owned(),
-            host: host.trim_matches(['[', ']']).to_owned(),
-            port: port.parse().unwrap_or(0),
+            host: host.to_owned(),
+            port,
         }],
     }
 }

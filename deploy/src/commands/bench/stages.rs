@@ -1,5 +1,6 @@
 //! The brokers' stage clock during a load: how long acknowledgements spent in each stage, and where the slow ones waited.
 
+use metadata::config::split_host_port;
 use serde_json::{Value, json};
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::DescribeConfigsResource;
@@ -62,7 +63,7 @@ async fn port_of_metrics(cluster: &mut Cluster, broker: i32) -> Option<u16> {
     };
     let (_, answer) = cluster.take(broker).await.ok()?.ask(4, &question).await.ok()?;
     let listener = answer.results.first()?.configs.first()?.value.as_ref()?;
-    listener.rsplit_once(':')?.1.parse().ok()
+    Some(split_host_port(listener)?.1)
 }
 
 impl Stages {

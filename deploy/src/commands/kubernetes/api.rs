@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use metadata::config::ClientSettings;
+use metadata::config::{ClientSettings, format_host_port};
 use net::http::{self, Method, Request, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
@@ -119,7 +119,7 @@ impl InCluster {
         let request = Request::builder()
             .method(&method)
             .uri(&path)
-            .header("host", net::written(&self.host, self.port))
+            .header("host", format_host_port(&self.host, self.port))
             .header("user-agent", "millrace")
             .header("authorization", format!("Bearer {}", of_account("token")?))
             .header("content-type", "application/json")

@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use host::{OsDisk, replace_file};
 use ids::properties::render_property;
+use metadata::config::format_host_port;
 
 use super::api::{Api, entry};
 use super::places::{host_of, node_of, place_of, port_of, replicas_of};
@@ -118,7 +119,7 @@ async fn address(api: &impl Api, name: &str, args: &LocateArgs) -> Result<String
             ));
         }
     }
-    Ok(net::written(
+    Ok(format_host_port(
         &host.to_string(),
         port_of(&service).ok_or_else(missing)?,
     ))

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 
 use super::catalogue::{Scope, State, catalogue};
 use super::error::{ConfigError, Problem};
+use super::host_port::{is_valid_host, split_host_port};
 use super::logins::login_of_client;
 use super::node::{promises_nothing, refused_protection};
 use super::sasl::LoginSettings;
 use super::tls::{Reading, TlsSettings};
 use super::value::{Value, ValueType};
-use super::voters::without_brackets;
 use crate::record::SecurityProtocol;
 use ids::properties::{UNFINISHED, parse_properties};
 
@@ -93,15 +93,10 @@ fn bootstrap(told: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> 
         let address = entry
             .split_once("://")
             .map_or(entry.as_str(), |(_, address)| address);
-        let read = || {
-            let (host, port) = address.rsplit_once(':')?;
-            let port = port.parse().ok().filter(|port| *port != 0)?;
-            let in_brackets = format!("[{host}]");
-            let host = without_brackets(host).or_else(|| without_brackets(&in_brackets));
-            Some((host.filter(|host| !host.is_empty())?.to_owned(), port))
-        };
-        match read() {
-            Some(address) => found.push(address),
+        let parsed = split_host_port(address)
+            .filter(|(host, port)| !host.is_empty() && is_valid_host(host) && *port != 0);
+        match parsed {
+            Some((host, port)) => found.push((host.to_owned(), port)),
             None => errors.push(ConfigError::new(
                 BOOTSTRAP,
                 Some(entry),

@@ -4,12 +4,13 @@
 use std::collections::BTreeMap;
 
 use super::error::{ConfigError, Problem};
+use super::host_port::split_valid_host_port;
 use super::logins::{expect_enabled, login_of_node, server_logins};
 use super::node::NodeConfig;
 use super::place::push_once;
 use super::sasl::{LoginSettings, SaslSettings};
 use super::tls::{ClientAuth, Reading, TlsSettings};
-use super::voters::{is_unspecified, without_brackets};
+use super::voters::is_unspecified;
 use crate::record::SecurityProtocol;
 
 /// Where a listener binds.
@@ -300,8 +301,7 @@ fn endpoints(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> V
 
 fn read_endpoint(entry: &str) -> Option<Endpoint> {
     let (name, address) = entry.split_once("://")?;
-    let (host, port) = address.rsplit_once(':')?;
-    let host = without_brackets(host)?;
+    let (host, port) = split_valid_host_port(address)?;
     let plain = !name.is_empty()
         && name
             .bytes()
@@ -310,7 +310,7 @@ fn read_endpoint(entry: &str) -> Option<Endpoint> {
     Some(Endpoint {
         name: name.to_ascii_uppercase(),
         host: (!host.is_empty()).then(|| host.to_owned()),
-        port: port.parse().ok()?,
+        port,
     })
 }
 

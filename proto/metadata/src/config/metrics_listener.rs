@@ -1,8 +1,8 @@
 //! Where a node is watched: `metrics.listener`.
 
 use super::error::{ConfigError, Problem};
+use super::host_port::split_valid_host_port;
 use super::node::NodeConfig;
-use super::voters::without_brackets;
 
 /// Where metrics and probes are served.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,11 +31,10 @@ pub(super) fn metrics_listener(
 }
 
 fn read(given: &str) -> Option<MetricsListener> {
-    let (host, port) = given.rsplit_once(':')?;
-    let host = without_brackets(host).filter(|host| !host.is_empty())?;
+    let (host, port) = split_valid_host_port(given).filter(|(host, _)| !host.is_empty())?;
     Some(MetricsListener {
         host: host.to_owned(),
-        port: port.parse().ok()?,
+        port,
     })
 }
 

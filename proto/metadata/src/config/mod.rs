@@ -19,6 +19,7 @@ mod describe;
 mod dynamic;
 mod error;
 mod group;
+mod host_port;
 mod initial;
 mod jaas;
 mod listeners;
@@ -57,6 +58,7 @@ pub use group::{
     SubscriptionRefusal, describe_group, describe_subscription, match_patterns, validate_group,
     validate_subscription,
 };
+pub use host_port::{format_host_port, split_host_port};
 pub use initial::{InitialCredential, InitialSecret};
 pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, Endpoint};
 pub use metrics_listener::MetricsListener;

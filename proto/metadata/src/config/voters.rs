@@ -1,6 +1,7 @@
 //! Who the controllers are: `controller.quorum.voters` and `controller.quorum.bootstrap.servers`.
 
 use super::error::{ConfigError, Problem};
+use super::host_port::split_valid_host_port;
 use super::node::NodeConfig;
 use ids::ControllerId;
 
@@ -127,25 +128,8 @@ fn read_voter(entry: &str) -> Option<Voter> {
 /// A host, without the brackets of an IPv6 address, and a port other than 0. A listener's name may stand in front.
 fn host_and_port(address: &str) -> Option<(String, u16)> {
     let address = address.split_once("://").map_or(address, |(_, address)| address);
-    let (host, port) = address.rsplit_once(':')?;
-    let host = without_brackets(host)?;
-    let port: u16 = port.parse().ok().filter(|port| *port != 0)?;
-    (!host.is_empty()).then(|| (host.to_owned(), port))
-}
-
-/// The host that is written in an address; `None` where it cannot be one.
-pub(super) fn without_brackets(host: &str) -> Option<&str> {
-    if let Some(inner) = host.strip_prefix('[') {
-        let inner = inner.strip_suffix(']')?;
-        return (inner.contains(':') && inner.bytes().all(is_host_byte)).then_some(inner);
-    }
-    host.bytes()
-        .all(|byte| is_host_byte(byte) && byte != b':')
-        .then_some(host)
-}
-
-const fn is_host_byte(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'%' | b'.' | b'_' | b':')
+    let (host, port) = split_valid_host_port(address)?;
+    (!host.is_empty() && port != 0).then(|| (host.to_owned(), port))
 }
 
 /// Whether a host means "every address", to which nobody can connect.

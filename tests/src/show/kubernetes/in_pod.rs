@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use metadata::config::format_host_port;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::site::LIMIT;
@@ -96,7 +97,7 @@ fn kill(namespace: &str, others: &[&str]) -> Result<String> {
         Pid::from_raw(entry.file_name().to_str()?.parse().ok()?).filter(|_| is_it)
     });
     let is_active = |host: &&str| {
-        let scrape = watch::scrape(&net::written(host, 9404));
+        let scrape = watch::scrape(&format_host_port(host, 9404));
         scrape
             .and_then(|scrape| watch::value(&scrape.body, ACTIVE))
             .is_ok_and(|active| active == 1.0)
