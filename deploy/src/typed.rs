@@ -32,32 +32,50 @@ pub fn all<T: Clone>(lists: &[List<T>]) -> Vec<T> {
     lists.iter().flat_map(|list| list.0.clone()).collect()
 }
 
+/// Splits a duration into its number and the length of its unit, if it has one.
+fn split_unit(text: &str) -> (&str, Option<Duration>) {
+    const UNITS: [(&str, Duration); 5] = [
+        ("ms", Duration::from_millis(1)),
+        ("s", Duration::from_secs(1)),
+        ("m", Duration::from_mins(1)),
+        ("h", Duration::from_hours(1)),
+        ("d", Duration::from_hours(24)),
+    ];
+    let text = text.trim();
+    let split =
+        |(suffix, unit): &(&str, Duration)| Some((text.strip_suffix(suffix)?.trim_end(), Some(*unit)));
+    UNITS.iter().find_map(split).unwrap_or((text, None))
+}
+
 /// Seconds, or a number with its unit; `-1` and `inf` are without end.
 ///
 /// # Errors
 /// A sentence with examples.
 pub fn seconds(text: &str) -> Result<Duration, String> {
-    const UNITS: [(&str, f64); 5] = [
-        ("ms", 0.001),
-        ("s", 1.0),
-        ("m", 60.0),
-        ("h", 3600.0),
-        ("d", 86_400.0),
-    ];
-    let text = text.trim();
-    let with_unit = UNITS
-        .iter()
-        .find_map(|(unit, factor)| Some((text.strip_suffix(unit)?, *factor)));
-    let (count, factor) = with_unit.unwrap_or((text, 1.0));
-    match count.trim_end().parse::<f64>() {
+    let (count, unit) = split_unit(text);
+    let factor = unit.map_or(1.0, |unit| unit.as_secs_f64());
+    match count.parse::<f64>() {
         Ok(count) if 0.0 <= count => {
             Ok(Duration::try_from_secs_f64(count * factor).map_or(ENDLESS, |span| span.min(ENDLESS)))
         }
-        _ if text == "-1" => Ok(ENDLESS),
+        _ if text.trim() == "-1" => Ok(ENDLESS),
         _ => {
             Err("seconds such as 30 or 0.5, or with a unit: 500ms, 2m, 12h, 7d; -1 is without end".to_owned())
         }
     }
+}
+
+/// Parses the validity period of a certificate. The unit is required: `--valid 30` could mean seconds or days.
+///
+/// # Errors
+/// A sentence with examples.
+pub fn validity(text: &str) -> Result<Duration, String> {
+    let (count, unit) = split_unit(text);
+    let unit = unit.filter(|unit| Duration::from_secs(1) <= *unit);
+    let period = unit.and_then(|unit| unit.checked_mul(count.parse().ok()?));
+    period
+        .filter(|period| *period <= ENDLESS)
+        .ok_or_else(|| format!("{text:?} is no time such as 365d, 12h, 10m or 45s, up to 100 years"))
 }
 
 /// Milliseconds since 1970 of a date, or a date and a time: in UTC unless a zone is given, as with Kafka's tools.
@@ -102,6 +120,15 @@ mod tests {
         }
         for text in ["", "nan", "-2", "-inf", "1,5", "soon"] {
             assert!(seconds(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_time_is_a_number_with_its_unit() {
+        assert_eq!(validity("30d"), Ok(Duration::from_hours(30 * 24)));
+        assert_eq!(validity("45s"), Ok(Duration::from_secs(45)));
+        for text in ["", "d", "30", "-1d", "1.5h", "1y", "40000d", "4000000000d", "3ä"] {
+            assert!(validity(text).is_err(), "{text:?}");
         }
     }
 

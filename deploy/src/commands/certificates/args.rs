@@ -8,11 +8,7 @@ use clap::{Args, Subcommand, ValueEnum};
 
 use super::holder::Holder;
 use super::pattern::{self, Node};
-
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// Longer than any key is good for, and far below the last year that a certificate can name.
-const SPAN_MAX: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
+use crate::typed::validity;
 
 /// What to do with certificates.
 #[derive(Debug, Subcommand)]
@@ -45,10 +41,10 @@ pub struct CreateArgs {
     #[arg(long, value_name = "PATH")]
     pub at: Option<PathBuf>,
     /// For how long the certificates hold: 365d, 12h.
-    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = span)]
+    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = validity)]
     pub valid: Duration,
     /// For how long a new authority holds.
-    #[arg(long, value_name = "TIME", default_value = "3650d", value_parser = span)]
+    #[arg(long, value_name = "TIME", default_value = "3650d", value_parser = validity)]
     pub authority_valid: Duration,
     /// Make new keys also for those who have one, as when a node gets other names.
     #[arg(long)]
@@ -65,7 +61,7 @@ pub struct ListArgs {
     #[arg(long)]
     pub check: bool,
     /// What is soon.
-    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = span)]
+    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = validity)]
     pub within: Duration,
 }
 
@@ -82,10 +78,10 @@ pub struct RenewArgs {
     #[arg(long, conflicts_with = "names")]
     pub all: bool,
     /// What is soon.
-    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = span)]
+    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = validity)]
     pub within: Duration,
     /// For how long the new ones hold.
-    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = span)]
+    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = validity)]
     pub valid: Duration,
 }
 
@@ -98,10 +94,10 @@ pub struct ExchangeArgs {
     /// What to do.
     pub step: Option<Step>,
     /// For how long the new certificates hold.
-    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = span)]
+    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = validity)]
     pub valid: Duration,
     /// For how long the new authority holds.
-    #[arg(long, value_name = "TIME", default_value = "3650d", value_parser = span)]
+    #[arg(long, value_name = "TIME", default_value = "3650d", value_parser = validity)]
     pub authority_valid: Duration,
 }
 
@@ -136,33 +132,9 @@ fn client(text: &str) -> Result<Holder, String> {
     }
 }
 
-/// `30d`, `12h`, `10m`, `45s`.
-pub(crate) fn span(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("{text:?} is no time such as 365d, 12h, 10m or 45s, up to 100 years");
-    let unit = match text.chars().last() {
-        Some('d') => DAY,
-        Some('h') => Duration::from_secs(60 * 60),
-        Some('m') => Duration::from_secs(60),
-        Some('s') => Duration::from_secs(1),
-        _ => return Err(wrong()),
-    };
-    let count: u32 = text[..text.len() - 1].parse().map_err(|_| wrong())?;
-    let span = unit.checked_mul(count).ok_or_else(wrong)?;
-    if span <= SPAN_MAX { Ok(span) } else { Err(wrong()) }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_time_is_a_number_with_its_unit() {
-        assert_eq!(span("30d"), Ok(DAY * 30));
-        assert_eq!(span("45s"), Ok(Duration::from_secs(45)));
-        for text in ["", "d", "30", "-1d", "1.5h", "1y", "40000d", "4000000000d", "3ä"] {
-            assert!(span(text).is_err(), "{text:?}");
-        }
-    }
 
     #[test]
     fn a_node_is_no_client() {

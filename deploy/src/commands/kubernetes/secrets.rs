@@ -14,7 +14,6 @@ use serde_json::{Value, json};
 
 use super::api::{Api, entry, set_entry};
 use super::places::host_of;
-use crate::commands::certificates::args::span;
 use crate::commands::certificates::authority::Authority;
 use crate::commands::certificates::certificate::{Certificate, day};
 use crate::commands::certificates::holder::Holder;
@@ -22,6 +21,7 @@ use crate::commands::certificates::list::is_soon;
 use crate::commands::certificates::machine::Machine;
 use crate::commands::up::password;
 use crate::terminal::{say, tell};
+use crate::typed::validity;
 
 /// A broker on another machine waits so long for its address to be certified.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
@@ -53,7 +53,7 @@ pub struct SecretsArgs {
     #[arg(long, value_name = "SELECTOR", requires = "broker_names")]
     services: Option<String>,
     /// For how long certificates hold: 365d, 12h. They are renewed when a third of it is left.
-    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = span)]
+    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = validity)]
     valid: Duration,
 }
 
