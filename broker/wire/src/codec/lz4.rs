@@ -10,9 +10,10 @@ use std::io::Write;
 use lz4_flex::block;
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
+use twox_hash::XxHash32;
+
 use super::budget::Budget;
 use super::kind::{Codec, CodecError};
-use super::xxh32;
 
 const MAGIC: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
 /// The bits of the flag byte: the version (two bits), independent blocks, checksums of blocks, the content's size, the
@@ -92,7 +93,7 @@ impl<'a> LzBlocks<'a> {
         let (stored, mut rest) = rest.split_at_checked(size).ok_or_else(cut_off)?;
         if frame.block_checksums {
             let (checksum, behind) = rest.split_first_chunk::<4>().ok_or_else(cut_off)?;
-            if u32::from_le_bytes(*checksum) != xxh32::hash(stored) {
+            if u32::from_le_bytes(*checksum) != XxHash32::oneshot(0, stored) {
                 return Err(Codec::Lz4.broken("a block with a wrong checksum"));
             }
             rest = behind;
@@ -120,7 +121,7 @@ fn header(stored: &[u8]) -> Result<(Frame, &[u8]), CodecError> {
     let size = if flags & CONTENT_SIZE == 0 { 2 } else { 10 };
     let (described, rest) = described.split_at_checked(size).ok_or_else(cut_off)?;
     let (checksum, blocks) = rest.split_first().ok_or_else(cut_off)?;
-    if *checksum != (xxh32::hash(described) >> 8) as u8 {
+    if *checksum != (XxHash32::oneshot(0, described) >> 8) as u8 {
         return Err(Codec::Lz4.broken("a header with a wrong checksum"));
     }
     let frame = Frame {

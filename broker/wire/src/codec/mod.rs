@@ -10,7 +10,6 @@ mod lz4;
 mod snappy;
 mod snappy_large;
 mod unfolding;
-mod xxh32;
 mod zstd;
 
 use bytes::Bytes;
