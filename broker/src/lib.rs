@@ -19,8 +19,6 @@ mod net;
 mod node;
 mod pause;
 mod quotas;
-mod reminder;
-mod repeated;
 mod replication;
 pub mod run;
 mod storage;

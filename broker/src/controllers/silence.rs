@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ids::Moment;
-
-use crate::reminder::Reminder;
+use observe::log_limiter::{LogInterval, LogLimiter};
 
 /// A controller that fails over, or starts a little later than its brokers, is nothing to be told of.
 const TOLD_AFTER: Duration = Duration::from_secs(2);
-/// The first pause until it is told again; each is twice as long as the one before.
-const PAUSE: Duration = Duration::from_secs(10);
-const PAUSE_MAX: Duration = Duration::from_secs(300);
+const INTERVAL: LogInterval = LogInterval {
+    first: Duration::from_secs(10),
+    max: Duration::from_mins(5),
+};
 
 /// Whether controllers answer.
 #[derive(Debug, Default)]
@@ -29,7 +29,7 @@ pub enum Silence {
         /// Why not, by address.
         tried: BTreeMap<String, String>,
         /// When it is told.
-        reminder: Reminder,
+        limiter: LogLimiter,
     },
 }
 
@@ -49,21 +49,19 @@ impl Silence {
             *self = Silence::Since {
                 since: now,
                 tried: BTreeMap::new(),
-                reminder: Reminder::new(now.after(TOLD_AFTER), PAUSE, PAUSE_MAX),
+                limiter: LogLimiter::new(now.after(TOLD_AFTER), INTERVAL),
             };
         }
         let Silence::Since {
             since,
             tried,
-            reminder,
+            limiter,
         } = self
         else {
             return None;
         };
         tried.insert(address.to_owned(), why);
-        if !reminder.goes_on(now) {
-            return None;
-        }
+        limiter.record(now)?;
         let said: Vec<String> = tried
             .iter()
             .map(|(address, why)| format!("{address}: {why}"))
@@ -80,7 +78,7 @@ impl Silence {
     pub fn ends(&mut self) -> bool {
         match std::mem::take(self) {
             Silence::None => false,
-            Silence::Since { reminder, .. } => reminder.was_told(),
+            Silence::Since { limiter, .. } => limiter.has_logged(),
         }
     }
 }

@@ -5,9 +5,8 @@
 use std::collections::BTreeSet;
 
 use ids::Moment;
+use observe::log_limiter::KeyedLogLimiter;
 use parking_lot::Mutex;
-
-use crate::repeated::Repeated;
 
 /// So many topics are asked for at a time because clients named them; one command creates no more partitions (R2.2).
 const UNDER_WAY_MAX: usize = 10_000;
@@ -17,7 +16,7 @@ const UNDER_WAY_MAX: usize = 10_000;
 pub struct Creations {
     under_way: Mutex<BTreeSet<String>>,
     /// Why topics were not made.
-    refused: Mutex<Repeated>,
+    refused: Mutex<KeyedLogLimiter<String>>,
 }
 
 impl Creations {
@@ -49,6 +48,6 @@ impl Creations {
 
     /// Topics were refused because of this. Returns, where that is to be told now, how often it was since it was told last.
     pub fn refused(&self, why: &str, now: Moment) -> Option<u64> {
-        self.refused.lock().happened(why, now)
+        self.refused.lock().record(why.to_owned(), now)
     }
 }

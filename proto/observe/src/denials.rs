@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use host::Clock;
 use ids::Moment;
@@ -12,12 +11,9 @@ use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::gathered::Gathered;
+use crate::log_limiter::{KeyedLogLimiter, LogInterval, LogLimiter};
 use crate::metrics::Metrics;
 
-/// How long the same is not told again.
-const PAUSE: Duration = Duration::from_secs(60);
-/// Denials that are told apart at one time. Whoever asks may make up more.
-const CAUSES_MAX: usize = 64;
 /// So much of a name is told. Only topics have names that are never longer.
 const NAME_CHARS_MAX: usize = 249;
 
@@ -42,13 +38,22 @@ pub struct Denied<'a> {
     pub name: &'a str,
 }
 
-#[derive(Default)]
 struct Held {
     /// By operation and type of resource.
     counts: BTreeMap<(&'static str, &'static str), u64>,
-    causes: BTreeMap<Cause, Telling>,
+    causes: KeyedLogLimiter<Cause>,
     /// All that there was no room for.
-    others: Telling,
+    others: LogLimiter,
+}
+
+impl Default for Held {
+    fn default() -> Self {
+        Self {
+            counts: BTreeMap::new(),
+            causes: KeyedLogLimiter::default(),
+            others: LogLimiter::new(Moment::START, LogInterval::MINUTE),
+        }
+    }
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -58,12 +63,6 @@ struct Cause {
     operation: &'static str,
     resource_type: &'static str,
     name: String,
-}
-
-#[derive(Default)]
-struct Telling {
-    due: Moment,
-    untold: u64,
 }
 
 /// How often it was, where that is to be told now.
@@ -124,14 +123,10 @@ impl Held {
             resource_type: denied.resource_type,
             name: denied.name.chars().take(NAME_CHARS_MAX).collect(),
         };
-        if !self.causes.contains_key(&cause) && CAUSES_MAX <= self.causes.len() {
-            self.causes.retain(|_, telling| now < telling.due);
-            if CAUSES_MAX <= self.causes.len() {
-                return self.others.again(now).map_or(Told::Nothing, Told::Others);
-            }
+        match self.causes.limiter(cause, now) {
+            Some(limiter) => limiter.record(now).map_or(Told::Nothing, Told::This),
+            None => self.others.record(now).map_or(Told::Nothing, Told::Others),
         }
-        let telling = self.causes.entry(cause).or_default();
-        telling.again(now).map_or(Told::Nothing, Told::This)
     }
 
     fn show(&self, gathered: &mut Gathered) {
@@ -146,20 +141,12 @@ impl Held {
     }
 }
 
-impl Telling {
-    fn again(&mut self, now: Moment) -> Option<u64> {
-        self.untold += 1;
-        if now < self.due {
-            return None;
-        }
-        self.due = now.after(PAUSE);
-        Some(std::mem::take(&mut self.untold))
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
+    use crate::log_limiter::KEYS_MAX;
 
     fn at(seconds: u64) -> Moment {
         Moment::default().after(Duration::from_secs(seconds))
@@ -193,15 +180,15 @@ mod tests {
     fn whoever_makes_up_names_takes_no_more_than_so_much_memory_and_is_told_in_one_line() {
         let mut held = Held::default();
         let name = |n: usize| format!("{n}{}", "x".repeat(30_000));
-        for n in 0..CAUSES_MAX {
+        for n in 0..KEYS_MAX {
             assert_eq!(held.note(denied(&name(n)), at(1)), Told::This(1));
         }
         assert_eq!(held.note(denied("one more"), at(1)), Told::Others(1));
         assert_eq!(held.note(denied("another"), at(2)), Told::Nothing);
-        assert_eq!(held.causes.len(), CAUSES_MAX);
+        assert_eq!(held.causes.keys().count(), KEYS_MAX);
         assert!(held.causes.keys().all(|cause| cause.name.len() <= NAME_CHARS_MAX));
         assert_eq!(held.note(denied("one more"), at(61)), Told::This(1));
-        assert_eq!(held.causes.len(), 1);
+        assert_eq!(held.causes.keys().count(), 1);
     }
 
     #[test]

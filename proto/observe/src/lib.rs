@@ -13,6 +13,7 @@ mod denials;
 mod door;
 mod endpoint;
 mod gathered;
+pub mod log_limiter;
 mod logging;
 mod metrics;
 mod outlet;

@@ -13,13 +13,13 @@ use parking_lot::Mutex;
 use tracing::warn;
 
 use crate::gathered::Gathered;
+use crate::log_limiter::{KeyedLogLimiter, LogInterval};
 use crate::metrics::Metrics;
 
-/// How long the same is not told again; each time twice as long, up to the second.
-const PAUSE: Duration = Duration::from_secs(60);
-const PAUSE_MAX: Duration = Duration::from_secs(3600);
-/// Causes that are told apart at one time. Whoever connects may make up more.
-const CAUSES_MAX: usize = 64;
+const INTERVAL: LogInterval = LogInterval {
+    first: Duration::from_mins(1),
+    max: Duration::from_hours(1),
+};
 
 /// Those who were turned away by this process.
 pub struct TurnedAway {
@@ -27,18 +27,20 @@ pub struct TurnedAway {
     held: Arc<Mutex<Held>>,
 }
 
-#[derive(Default)]
 struct Held {
     /// By listener and reason.
     counts: BTreeMap<(String, &'static str), u64>,
     /// By listener, where from, and what is said of it: who mends one mistake and makes another is told of that at once.
-    causes: BTreeMap<(String, IpAddr, String), Cause>,
+    causes: KeyedLogLimiter<(String, IpAddr, String)>,
 }
 
-struct Cause {
-    due: Moment,
-    pause: Duration,
-    untold: u64,
+impl Default for Held {
+    fn default() -> Self {
+        Self {
+            counts: BTreeMap::new(),
+            causes: KeyedLogLimiter::new(INTERVAL),
+        }
+    }
 }
 
 impl TurnedAway {
@@ -69,26 +71,8 @@ impl Held {
 
     /// How often it was since it was told last, where it is to be told now.
     fn note(&mut self, listener: &str, from: IpAddr, why: &str, now: Moment) -> Option<u64> {
-        let key = (listener.to_owned(), from, why.to_owned());
-        if !self.causes.contains_key(&key) && CAUSES_MAX <= self.causes.len() {
-            self.causes.retain(|_, cause| now < cause.due);
-            if CAUSES_MAX <= self.causes.len() {
-                return None;
-            }
-        }
-        let begun = Cause {
-            due: now,
-            pause: PAUSE,
-            untold: 0,
-        };
-        let cause = self.causes.entry(key).or_insert(begun);
-        cause.untold += 1;
-        if now < cause.due {
-            return None;
-        }
-        cause.due = now.after(cause.pause);
-        cause.pause = (cause.pause * 2).min(PAUSE_MAX);
-        Some(std::mem::take(&mut cause.untold))
+        self.causes
+            .record((listener.to_owned(), from, why.to_owned()), now)
     }
 
     fn show(&self, gathered: &mut Gathered) {
@@ -106,6 +90,7 @@ impl Held {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::log_limiter::KEYS_MAX;
 
     fn at(seconds: u64) -> Moment {
         Moment::default().after(Duration::from_secs(seconds))
@@ -126,9 +111,9 @@ mod tests {
         let mut held = Held::default();
         let from = |last: u8| IpAddr::from([10, 0, 0, last]);
         let told = (0..200).filter_map(|last| held.note("CONTROLLER", from(last), "is no node", at(1)));
-        assert_eq!(told.count(), CAUSES_MAX);
-        assert_eq!(held.causes.len(), CAUSES_MAX);
+        assert_eq!(told.count(), KEYS_MAX);
+        assert_eq!(held.causes.keys().count(), KEYS_MAX);
         assert_eq!(held.note("CONTROLLER", from(201), "is no node", at(61)), Some(1));
-        assert_eq!(held.causes.len(), 1);
+        assert_eq!(held.causes.keys().count(), 1);
     }
 }

@@ -7,11 +7,8 @@
 use std::time::Duration;
 
 use ids::Moment;
+use observe::log_limiter::{LogInterval, LogLimiter};
 
-use crate::reminder::Reminder;
-
-/// While something stays short, that is told so often.
-const TOLD_AGAIN_AFTER: Duration = Duration::from_secs(60);
 /// A disk that has room is no longer full when nothing was refused for so long: a quota may be what is used up.
 const OVER_AFTER: Duration = Duration::from_secs(2);
 
@@ -31,11 +28,9 @@ enum Refusals {
     None,
     Some {
         /// When that is to be told.
-        reminder: Reminder,
+        limiter: LogLimiter,
         /// The last time.
         last: Moment,
-        /// How much was refused that was not told.
-        untold: u64,
     },
 }
 
@@ -67,17 +62,13 @@ impl Room {
 
 impl Refusals {
     fn one_more(&mut self, now: Moment) -> Option<u64> {
-        let (mut reminder, refused) = match *self {
-            Refusals::None => (Reminder::new(now, TOLD_AGAIN_AFTER, TOLD_AGAIN_AFTER), 1),
-            Refusals::Some { reminder, untold, .. } => (reminder, untold + 1),
+        let mut limiter = match *self {
+            Refusals::None => LogLimiter::new(now, LogInterval::MINUTE),
+            Refusals::Some { limiter, .. } => limiter,
         };
-        let is_told = reminder.goes_on(now);
-        *self = Refusals::Some {
-            reminder,
-            last: now,
-            untold: if is_told { 0 } else { refused },
-        };
-        is_told.then_some(refused)
+        let count = limiter.record(now);
+        *self = Refusals::Some { limiter, last: now };
+        count
     }
 }
 
