@@ -23,23 +23,57 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const BYTES_MAX: usize = 8 << 20;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 
-/// Objects of the core group, and StatefulSets. A kind is its plural; all but `nodes` are those of the pod's namespace. Errors are for people.
+/// Objects of the core group, and StatefulSets. A kind is its plural; all but `nodes` are those of the pod's namespace.
 pub trait Api {
     /// One object, if it is there.
-    async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, String>;
+    async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, ApiError>;
 
     /// Those with certain labels.
-    async fn list(&self, kind: &str, labels: &str) -> Result<Vec<Value>, String>;
+    async fn list(&self, kind: &str, labels: &str) -> Result<Vec<Value>, ApiError>;
 
     /// Creates an object, or replaces the version of it that was read. Refused where somebody else came first.
-    async fn write(&self, kind: &str, object: &Value) -> Result<(), String>;
+    async fn write(&self, kind: &str, object: &Value) -> Result<(), ApiError>;
 }
 
-/// Whether an error says that this pod's account, or its rights, are gone.
-pub fn is_denied(error: &str) -> bool {
-    [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN]
-        .iter()
-        .any(|status| error.contains(&format!(": {status} ")))
+/// A failed request to the API server.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ApiError {
+    /// The server responded with an error status.
+    #[error("Kubernetes, {request}: {status} {message}")]
+    Status {
+        request: String,
+        status: StatusCode,
+        message: String,
+    },
+    /// The request could not be sent, or no valid response arrived.
+    #[error("Kubernetes, {request}: {reason}")]
+    Transport { request: String, reason: String },
+}
+
+impl ApiError {
+    /// Returns true if the pod's service account or its permissions are gone.
+    pub fn is_denied(&self) -> bool {
+        matches!(
+            self,
+            Self::Status {
+                status: StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN,
+                ..
+            }
+        )
+    }
+}
+
+/// Most callers only show the error.
+impl From<ApiError> for String {
+    fn from(error: ApiError) -> String {
+        error.to_string()
+    }
+}
+
+impl From<ApiError> for Failure {
+    fn from(error: ApiError) -> Failure {
+        Failure::Refused(error.to_string())
+    }
 }
 
 /// One text of a Secret.
@@ -94,7 +128,7 @@ impl InCluster {
     }
 
     /// Deletes an object, if it is there.
-    pub async fn delete(&self, kind: &str, name: &str) -> Result<(), String> {
+    pub async fn delete(&self, kind: &str, name: &str) -> Result<(), ApiError> {
         self.ask(Method::DELETE, kind, &named(name), String::new())
             .await
             .map(drop)
@@ -107,13 +141,17 @@ impl InCluster {
         kind: &str,
         rest: &str,
         body: String,
-    ) -> Result<Option<Value>, String> {
+    ) -> Result<Option<Value>, ApiError> {
         let path = match kind {
             "nodes" => format!("/api/v1/nodes{rest}"),
             "statefulsets" => format!("/apis/apps/v1/namespaces/{}/{kind}{rest}", self.namespace),
             _ => format!("/api/v1/namespaces/{}/{kind}{rest}", self.namespace),
         };
-        let failed = |why: &dyn std::fmt::Display| format!("Kubernetes, {method} {path}: {why}");
+        let failed = |why: &dyn std::fmt::Display| ApiError::Transport {
+            request: format!("{method} {path}"),
+            reason: why.to_string(),
+        };
+        let token = of_account("token").map_err(|why| failed(&why))?;
         // The kubelet replaces both the token and the authorities.
         self.tls.refresh();
         let request = Request::builder()
@@ -121,7 +159,7 @@ impl InCluster {
             .uri(&path)
             .header("host", format_host_port(&self.host, self.port))
             .header("user-agent", "millrace")
-            .header("authorization", format!("Bearer {}", of_account("token")?))
+            .header("authorization", format!("Bearer {token}"))
             .header("content-type", "application/json")
             .body(body.into())
             .map_err(|error| failed(&error))?;
@@ -140,10 +178,11 @@ impl InCluster {
             StatusCode::NOT_FOUND if [Method::GET, Method::DELETE].contains(&method) => Ok(None),
             status => {
                 let object = object.unwrap_or_default();
-                Err(failed(&format!(
-                    "{status} {}",
-                    object["message"].as_str().unwrap_or_default()
-                )))
+                Err(ApiError::Status {
+                    request: format!("{method} {path}"),
+                    status,
+                    message: object["message"].as_str().unwrap_or_default().to_owned(),
+                })
             }
         }
     }
@@ -162,11 +201,11 @@ fn named(name: &str) -> String {
 }
 
 impl Api for InCluster {
-    async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, String> {
+    async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, ApiError> {
         self.ask(Method::GET, kind, &named(name), String::new()).await
     }
 
-    async fn list(&self, kind: &str, labels: &str) -> Result<Vec<Value>, String> {
+    async fn list(&self, kind: &str, labels: &str) -> Result<Vec<Value>, ApiError> {
         let query = format!("?labelSelector={}", utf8_percent_encode(labels, ESCAPED));
         let list = self.ask(Method::GET, kind, &query, String::new()).await?;
         Ok(list.unwrap_or_default()["items"]
@@ -175,7 +214,7 @@ impl Api for InCluster {
             .unwrap_or_default())
     }
 
-    async fn write(&self, kind: &str, object: &Value) -> Result<(), String> {
+    async fn write(&self, kind: &str, object: &Value) -> Result<(), ApiError> {
         let metadata = &object["metadata"];
         let (method, rest) = match metadata["resourceVersion"].is_null() {
             true => (Method::POST, String::new()),

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::api::Api;
+use super::api::{Api, ApiError};
 use crate::commands::certificates::machine::Machine;
 
 /// By which the Service of one broker selects it.
@@ -18,7 +18,7 @@ const ADDRESSES: [&str; 5] = [
 ];
 
 /// How many pods a StatefulSet is to have; none when it is deleted.
-pub async fn replicas_of(api: &impl Api, name: &str) -> Result<i32, String> {
+pub async fn replicas_of(api: &impl Api, name: &str) -> Result<i32, ApiError> {
     let set = api.get("statefulsets", name).await?.unwrap_or_default();
     let replicas = set["spec"]["replicas"]
         .as_i64()
@@ -37,7 +37,7 @@ pub fn place_of(pod: &str) -> Result<(&str, i32), String> {
 }
 
 /// The Node that a pod runs on.
-pub async fn node_of(api: &impl Api, pod: &str) -> Result<Option<Value>, String> {
+pub async fn node_of(api: &impl Api, pod: &str) -> Result<Option<Value>, ApiError> {
     let pod = api.get("pods", pod).await?.unwrap_or_default();
     match pod["spec"]["nodeName"].as_str() {
         Some(name) => api.get("nodes", name).await,

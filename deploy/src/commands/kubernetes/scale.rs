@@ -14,7 +14,7 @@ use millrace_proto::v1::VoterChange;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
 
-use super::api::{Api, is_denied};
+use super::api::{Api, ApiError};
 use super::places::{place_of, replicas_of};
 use crate::address::Address;
 use crate::cluster::again::Again;
@@ -89,11 +89,11 @@ pub async fn run(api: &impl Api, args: &ScaleArgs, interrupt: &mut Interrupt) ->
 }
 
 /// How many pods stay, if this one is not among them.
-pub async fn scaled_down(api: &impl Api, set: &str, ordinal: i32) -> Result<Option<i32>, String> {
+pub async fn scaled_down(api: &impl Api, set: &str, ordinal: i32) -> Result<Option<i32>, ApiError> {
     match replicas_of(api, set).await {
         Ok(replicas) => Ok((1..=ordinal).contains(&replicas).then_some(replicas)),
         // The release is being deleted.
-        Err(why) if is_denied(&why) => Ok(None),
+        Err(why) if why.is_denied() => Ok(None),
         Err(why) => Err(why),
     }
 }
@@ -132,7 +132,7 @@ impl Pod<'_> {
                     self.args.mark.display()
                 ));
             }
-            let is_as_before = |now: &Result<Option<i32>, String>| {
+            let is_as_before = |now: &Result<Option<i32>, ApiError>| {
                 now.as_ref().ok().is_none_or(|now| *now == Some(replicas))
             };
             seen = tokio::select! {

@@ -184,7 +184,7 @@ impl<A: Api> Secrets<'_, A> {
     }
 
     async fn read(&self, end: &str) -> Result<Option<Value>, String> {
-        self.api.get("secrets", &self.name(end)).await
+        Ok(self.api.get("secrets", &self.name(end)).await?)
     }
 
     /// Without an owner, it outlives the release as volumes do. Without the label `app.kubernetes.io/instance`, Argo CD does not

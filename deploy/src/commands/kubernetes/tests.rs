@@ -8,7 +8,7 @@ use clap::{Args, Command};
 use host::WallMs;
 use serde_json::{Value, json};
 
-use super::api::{Api, entry};
+use super::api::{Api, ApiError, entry};
 use super::{locate, scale, secrets};
 use crate::cluster::ask::BrokerView;
 use crate::commands::certificates::certificate::Certificate;
@@ -22,18 +22,18 @@ const KEPT: &str =
 struct MadeUp(RefCell<BTreeMap<String, Value>>, RefCell<Vec<String>>);
 
 impl Api for MadeUp {
-    async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, String> {
+    async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, ApiError> {
         Ok(self.0.borrow().get(&format!("{kind}/{name}")).cloned())
     }
 
-    async fn list(&self, kind: &str, _: &str) -> Result<Vec<Value>, String> {
+    async fn list(&self, kind: &str, _: &str) -> Result<Vec<Value>, ApiError> {
         let all = self.0.borrow().clone().into_iter();
         Ok(all
             .filter_map(|(path, object)| path.starts_with(kind).then_some(object))
             .collect())
     }
 
-    async fn write(&self, kind: &str, object: &Value) -> Result<(), String> {
+    async fn write(&self, kind: &str, object: &Value) -> Result<(), ApiError> {
         let name = object["metadata"]["name"].as_str().unwrap();
         self.put(&format!("{kind}/{name}"), object.clone());
         self.1.borrow_mut().push(name.to_owned());
@@ -233,4 +233,36 @@ fn one_pod_that_runs_drains_all_of_its_own_set_that_go() {
         answers: None,
     });
     assert_eq!(scale::leaving(&brokers, "b", 3), (vec![5, 4, 3], Some(4)));
+}
+
+/// An API server that responds to every request with one error.
+struct Failing(ApiError);
+
+impl Api for Failing {
+    async fn get(&self, _: &str, _: &str) -> Result<Option<Value>, ApiError> {
+        Err(self.0.clone())
+    }
+
+    async fn list(&self, _: &str, _: &str) -> Result<Vec<Value>, ApiError> {
+        Err(self.0.clone())
+    }
+
+    async fn write(&self, _: &str, _: &Value) -> Result<(), ApiError> {
+        Err(self.0.clone())
+    }
+}
+
+#[tokio::test]
+async fn only_the_status_code_marks_a_request_as_denied() {
+    let error = |status: u16| ApiError::Status {
+        request: "GET /".to_owned(),
+        status: status.try_into().unwrap(),
+        message: "webhook: 403 Forbidden from upstream".to_owned(),
+    };
+    assert_eq!(scale::scaled_down(&Failing(error(401)), "b", 3).await, Ok(None));
+    assert_eq!(scale::scaled_down(&Failing(error(403)), "b", 3).await, Ok(None));
+    assert_eq!(
+        scale::scaled_down(&Failing(error(500)), "b", 3).await,
+        Err(error(500))
+    );
 }

@@ -54,7 +54,7 @@ impl Pods {
     }
 
     async fn pod(&self, name: &str) -> Result<Value, Failure> {
-        let pod = self.api.get(PODS, name).await.map_err(Failure::Refused)?;
+        let pod = self.api.get(PODS, name).await?;
         pod.ok_or_else(|| Failure::Refused(format!("there is no pod {name} in this namespace")))
     }
 
@@ -78,7 +78,7 @@ impl Pods {
                 *node,
                 agent["metadata"]["name"].as_str().unwrap_or_default().to_owned(),
             );
-            self.api.write(PODS, &agent).await.map_err(Failure::Refused)?;
+            self.api.write(PODS, &agent).await?;
         }
         let left = || Duration::from_millis((at - clock.wall().0).try_into().unwrap_or(0));
         for name in self.agents.values() {
@@ -104,12 +104,11 @@ impl Pods {
         }
         for name in nodes.iter().map(|node| &self.names[node]) {
             let old = self.pod(name).await?["metadata"]["uid"].take();
-            self.api.delete(PODS, name).await.map_err(Failure::Refused)?;
+            self.api.delete(PODS, name).await?;
             while self
                 .api
                 .get(PODS, name)
-                .await
-                .map_err(Failure::Refused)?
+                .await?
                 .is_some_and(|pod| pod["metadata"]["uid"] == old)
             {
                 sleep(PAUSE).await;
@@ -121,7 +120,7 @@ impl Pods {
     /// A node that stands still goes on when its agent ends.
     pub async fn bring_back(&mut self, node: Node) -> Result<(), Failure> {
         if let Some(name) = self.agents.get(&node) {
-            self.api.delete(PODS, name).await.map_err(Failure::Refused)?;
+            self.api.delete(PODS, name).await?;
         }
         self.agents.remove(&node);
         Ok(())
