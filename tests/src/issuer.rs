@@ -154,38 +154,45 @@ fn client(head: &[String]) -> Result<String> {
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+    use net::http::{self, Request};
+
     use super::*;
 
-    fn ask(issuer: &Issuer, request: &str) -> Result<Value> {
-        let mut stream = TcpStream::connect(issuer.address)?;
-        stream.write_all(request.as_bytes())?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        let (_, body) = answer.split_once("\r\n\r\n").context("no answer")?;
-        Ok(serde_json::from_str(body)?)
+    fn ask(issuer: &Issuer, request: Request<Bytes>) -> Result<Value> {
+        let address = ("127.0.0.1", issuer.address.port());
+        let response = http::block_on(http::ask(
+            address,
+            None,
+            request,
+            std::time::Duration::from_mins(1),
+            1 << 20,
+        ));
+        Ok(serde_json::from_slice(
+            response.map_err(anyhow::Error::msg)?.body(),
+        )?)
     }
 
     #[test]
     fn whoever_says_who_he_is_gets_a_token() -> Result<()> {
         let issuer = Issuer::start()?;
-        let keys = ask(&issuer, "GET /keys HTTP/1.1\r\nHost: me\r\n\r\n")?;
+        let keys = ask(&issuer, Request::get("/keys").body(Bytes::new())?)?;
         assert_eq!(keys["keys"][0]["kid"], KEY_ID);
 
         let form = "grant_type=client_credentials";
         let post = |basic: &str| {
-            let length = form.len();
-            format!(
-                "POST /token HTTP/1.1\r\nAuthorization: Basic {basic}\r\nContent-Length: {length}\r\n\r\n{form}"
-            )
+            Request::post("/token")
+                .header("authorization", format!("Basic {basic}"))
+                .body(Bytes::from(form))
         };
-        let told = ask(&issuer, &post(&BASE64_STANDARD.encode("me:me")))?;
+        let told = ask(&issuer, post(&BASE64_STANDARD.encode("me:me"))?)?;
         assert_eq!(
             told["access_token"]
                 .as_str()
                 .map(|token| token.split('.').count()),
             Some(3)
         );
-        let told = ask(&issuer, &post(&BASE64_STANDARD.encode("me:you")))?;
+        let told = ask(&issuer, post(&BASE64_STANDARD.encode("me:you"))?)?;
         assert_eq!(told, json!({ "error": "the secret of me is wrong" }));
         Ok(())
     }

@@ -1,10 +1,10 @@
 //! What a probe and a scraper see of a node.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use metadata::config::split_host_port;
+use net::http;
 
 /// How long an answer may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
@@ -23,19 +23,12 @@ pub struct Answer {
 /// Asks for `path` at `address`.
 pub fn get(address: &str, path: &str) -> Result<Answer> {
     let began = Instant::now();
-    let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(ANSWER_WITHIN))?;
-    write!(
-        stream,
-        "GET {path} HTTP/1.1\r\nhost: node\r\nconnection: close\r\n\r\n"
-    )?;
-    let mut text = String::new();
-    stream.read_to_string(&mut text)?;
-    let (head, body) = text.split_once("\r\n\r\n").context("an answer without a body")?;
-    let status = head.split(' ').nth(1).context("an answer without a status")?;
+    let address = split_host_port(address).with_context(|| format!("{address} is not HOST:PORT"))?;
+    let response = http::block_on(http::get(address, path, ANSWER_WITHIN));
+    let (status, body) = response.map_err(anyhow::Error::msg)?;
     Ok(Answer {
-        status: status.parse()?,
-        body: body.to_owned(),
+        status: status.as_u16(),
+        body,
         took: began.elapsed(),
     })
 }

@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
-use net::http::{self, Request, StatusCode};
+use net::http::{self, StatusCode};
 
 use crate::address::Address;
 use crate::outcome::Failure;
 use crate::terminal::{Style, say, say_json};
 
 const PATIENCE: Duration = Duration::from_secs(10);
-const BYTES_MAX: usize = 64 * 1024;
 
 /// Prints the node's answer.
 ///
@@ -22,21 +20,17 @@ pub async fn run(node: &Address, style: Style) -> Result<(), Failure> {
             "{node}: {why}; name the metrics.listener of a node that runs"
         ))
     };
-    let request = Request::get("/readyz")
-        .header("host", node.to_string())
-        .body(Bytes::new());
-    let request = request.map_err(|error| failed(error.to_string()))?;
-    let answer = http::ask((&node.host, node.port), None, request, PATIENCE, BYTES_MAX)
+    let (status, body) = http::get((&node.host, node.port), "/readyz", PATIENCE)
         .await
         .map_err(failed)?;
-    let is_ready = match answer.status() {
+    let is_ready = match status {
         StatusCode::OK => true,
         StatusCode::SERVICE_UNAVAILABLE => false,
         other => return Err(failed(format!("it answers {other}"))),
     };
-    let said = String::from_utf8_lossy(answer.body().trim_ascii());
+    let said = body.trim_ascii();
     match style {
-        Style::Text => say(&said),
+        Style::Text => say(said),
         Style::Json => {
             say_json(&serde_json::json!({ "ready": is_ready, "reason": (!is_ready).then_some(said) }))
         }

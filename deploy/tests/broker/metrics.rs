@@ -10,18 +10,11 @@ use wire::messages::{ApiVersionsRequest, FetchRequest};
 use crate::frames::{create, produced};
 use crate::harness::Broker;
 
-/// The status line and the body.
-pub fn ask(port: u16, path: &str) -> (String, String) {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    write!(
-        stream,
-        "GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n"
-    )
-    .unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-    (head.lines().next().unwrap().to_owned(), body.to_owned())
+/// The status code and the body.
+pub fn ask(port: u16, path: &str) -> (u16, String) {
+    let request = net::http::get(("127.0.0.1", port), path, std::time::Duration::from_mins(1));
+    let (status, body) = net::http::block_on(request).unwrap();
+    (status.as_u16(), body)
 }
 
 fn value(text: &str, series: &str) -> Option<f64> {
@@ -34,8 +27,8 @@ fn a_broker_is_watched_where_its_configuration_says() {
     let broker = Broker::start(&["metrics.listener=127.0.0.1:0"]);
     let port = broker.metrics.unwrap();
 
-    assert_eq!(ask(port, "/livez").0, "HTTP/1.1 200 OK");
-    assert_eq!(ask(port, "/readyz"), ("HTTP/1.1 200 OK".into(), "ready\n".into()));
+    assert_eq!(ask(port, "/livez").0, 200);
+    assert_eq!(ask(port, "/readyz"), (200, "ready\n".into()));
     let mut peer = broker.connect();
     peer.ask(4, &ApiVersionsRequest::default());
     peer.ask(4, &ApiVersionsRequest::default());

@@ -70,7 +70,7 @@ fn clients_that_take_every_connection_leave_some_to_the_cluster_and_to_probes() 
         while !is_answered(broker.connect_as(name)) {}
     }
     let port = broker.metrics.unwrap();
-    assert_eq!(metrics::ask(port, "/readyz").0, "HTTP/1.1 200 OK");
+    assert_eq!(metrics::ask(port, "/readyz").0, 200);
     drop(held);
     while !is_answered(broker.connect()) {}
     let ended = broker.terminate();

@@ -5,13 +5,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 /// The body of the answer, once it has this status.
 async fn ask(port: u16, path: &str, status: u16) -> Option<String> {
-    let mut stream = tokio::net::TcpStream::connect(("127.0.0.1", port)).await.ok()?;
-    let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await.ok()?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.ok()?;
-    let body = answer.split_once("\r\n\r\n")?.1.to_owned();
-    answer.starts_with(&format!("HTTP/1.1 {status} ")).then_some(body)
+    let response = net::http::get(("127.0.0.1", port), path, std::time::Duration::from_mins(1)).await;
+    let (found, body) = response.ok()?;
+    (found == status).then_some(body)
 }
 
 fn value(text: &str, series: &str) -> Option<f64> {

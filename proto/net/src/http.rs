@@ -10,10 +10,14 @@ use hyper::body::Bytes;
 use hyper::client::conn::http1;
 pub use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
+use metadata::config::format_host_port;
 use tls::Tls;
 
 use crate::dial::dial;
 use crate::stream::Stream;
+
+/// The size limit of [`get`]. The largest metrics page is far smaller.
+const PAGE_BYTES_MAX: usize = 64 << 20;
 
 /// The whole answer to a request, whatever its status.
 ///
@@ -49,6 +53,39 @@ pub async fn ask(
         Ok(Response::from_parts(head, content.to_bytes()))
     };
     in_time(patience, asking).await?
+}
+
+/// Sends a plain HTTP GET, and returns the status and the body as text.
+///
+/// # Errors
+/// As [`ask`].
+pub async fn get(
+    address: (&str, u16),
+    path: &str,
+    timeout: Duration,
+) -> Result<(StatusCode, String), String> {
+    let request = Request::get(path)
+        .header("host", format_host_port(address.0, address.1))
+        .body(Bytes::new());
+    let request = request.map_err(|error| error.to_string())?;
+    let response = ask(address, None, request, timeout, PAGE_BYTES_MAX).await?;
+    Ok((
+        response.status(),
+        String::from_utf8_lossy(response.body()).into_owned(),
+    ))
+}
+
+/// Runs a request to its end for a synchronous caller. It uses a thread of its own, because the caller may be inside a runtime.
+///
+/// # Errors
+/// The error of `request`, or the reason why no runtime could be started.
+pub fn block_on<T: Send>(request: impl Future<Output = Result<T, String>> + Send) -> Result<T, String> {
+    let run = || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        runtime.map_err(|error| error.to_string())?.block_on(request)
+    };
+    let joined = std::thread::scope(|scope| scope.spawn(run).join());
+    joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 pub(crate) async fn in_time<T>(patience: Duration, what: impl Future<Output = T>) -> Result<T, String> {

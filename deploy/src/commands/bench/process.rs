@@ -1,10 +1,10 @@
 //! What processes use: CPU time and memory, of processes on this machine or as metrics tell it.
 
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _, UdpSocket};
+use std::net::{SocketAddr, ToSocketAddrs as _, UdpSocket};
 use std::time::Duration;
 
 use host::{Process, listening};
+use net::http;
 
 use crate::address::Address;
 
@@ -92,14 +92,8 @@ fn of_page(address: &Address) -> Option<Usage> {
 
 /// The metrics that are served there.
 pub fn page(address: &Address) -> Option<String> {
-    let mut all = (address.host.as_str(), address.port).to_socket_addrs().ok()?;
-    let mut stream = all.find_map(|one| TcpStream::connect_timeout(&one, PATIENCE).ok())?;
-    stream.set_read_timeout(Some(PATIENCE)).ok()?;
-    let request = format!("GET /metrics HTTP/1.0\r\nHost: {address}\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).ok()?;
-    let mut text = String::new();
-    stream.take(64 << 20).read_to_string(&mut text).ok()?;
-    Some(text)
+    let response = http::block_on(http::get((&address.host, address.port), "/metrics", PATIENCE));
+    Some(response.ok()?.1)
 }
 
 /// The value of a series, named with its labels, in a page in the Prometheus format.
