@@ -1,5 +1,6 @@
 //! Which segments of a log are trusted, which are checked, and which are none of its own (L-16, L-17).
 
+use std::cmp::Ordering;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -30,53 +31,75 @@ pub(super) struct Recovery<'a> {
     pub report: OpenReport,
 }
 
+/// A segment file that recovery has not looked into yet.
+struct Candidate {
+    base: Offset,
+    sizes: FileSizes,
+    indexes: Indexes,
+    /// Its position relative to the segment that contains the recovery point. `Less` after a clean shutdown.
+    position: Ordering,
+    is_last: bool,
+    /// A power loss took records between the previous segment and this one.
+    follows_lost_records: bool,
+}
+
+impl Candidate {
+    fn role(&self) -> SegmentRole {
+        match (self.is_last, self.position) {
+            (true, _) => SegmentRole::Active,
+            (false, Ordering::Less) => SegmentRole::Durable,
+            (false, _) => SegmentRole::Unsynced,
+        }
+    }
+
+    /// Returns true if the file needs a closer look before it counts as a segment of a log that ends at `log_end` so far.
+    fn may_be_foreign(&self, log_end: Offset) -> bool {
+        match (self.sizes.log, self.indexes, self.position) {
+            // Kafka has indexes beside the empty segment that it was about to write to.
+            (0, Indexes::Present, _) => false,
+            _ if self.follows_lost_records => false,
+            (0, Indexes::Missing, _) | (_, _, Ordering::Equal) => true,
+            (_, _, Ordering::Greater) => self.base != log_end,
+            (_, indexes, Ordering::Less) => self.is_last || indexes == Indexes::Missing,
+        }
+    }
+}
+
 impl Recovery<'_> {
     /// Loads all segments, checking those behind the recovery point and those that cannot be used otherwise. Returns the
     /// first offset that was checked, or the log end.
     pub(super) fn run(&mut self, listing: &Listing, opening: Opening) -> Result<Offset, LogFault> {
         self.report.set_aside.clone_from(&listing.set_aside);
         let bases: Vec<Offset> = listing.segments.keys().copied().collect();
-        let from = opening
+        let unsynced_from = opening
             .recover_from
             .map(|point| bases.partition_point(|base| *base <= point).saturating_sub(1));
         let mut checked_from = None;
-        for (place, (base, (sizes, indexes))) in listing.segments.iter().enumerate() {
-            let last = place + 1 == bases.len();
-            let behind_point = from.is_some_and(|from| from <= place);
-            // A gap alone is no damage: compaction leaves them, and so do tools.
-            let is_cut_off = from.is_some_and(|from| from < place)
-                && self.log_end < *base
-                && listing.joints.contains(base);
-            let may_be_foreign = match (sizes.log, indexes) {
-                // Kafka has indexes beside the empty segment that it was about to write to.
-                (0, Indexes::Present) => false,
-                _ if is_cut_off => false,
-                (0, Indexes::Missing) => true,
-                _ if behind_point => from == Some(place) || *base != self.log_end,
-                _ => last || *indexes == Indexes::Missing,
+        for (index, (&base, &(sizes, indexes))) in listing.segments.iter().enumerate() {
+            let position = unsynced_from.map_or(Ordering::Less, |from| index.cmp(&from));
+            let candidate = Candidate {
+                base,
+                sizes,
+                indexes,
+                position,
+                is_last: index + 1 == bases.len(),
+                // A gap alone is no damage: compaction leaves them, and so do tools.
+                follows_lost_records: position.is_gt()
+                    && self.log_end < base
+                    && listing.joints.contains(&base),
             };
-            if may_be_foreign && let Some(end) = self.end_before_foreign(*base, *sizes, last)? {
-                self.set_aside(*base)?;
-                self.log_end = end;
+            if self.set_aside_if_foreign(&candidate)? || self.trust_if_durable(&candidate)? {
                 continue;
             }
-            if behind_point && (*base < self.log_end || is_cut_off) {
+            if candidate.position.is_ge() && (base < self.log_end || candidate.follows_lost_records) {
                 let why = format!("a segment at {base} where {} was expected", self.log_end);
-                self.cut_after(&bases[place..], listing, 0, why)?;
+                self.cut_after(&bases[index..], listing, 0, why)?;
                 break;
             }
-            if !behind_point && *indexes == Indexes::Present && self.trust(*base, *sizes, last)? {
-                continue;
-            }
-            checked_from = checked_from.or(Some(*base));
-            let trusted = opening.recover_from.filter(|_| *indexes == Indexes::Present);
-            let role = match (last, behind_point) {
-                (true, _) => SegmentRole::Active,
-                (false, true) => SegmentRole::Unsynced,
-                (false, false) => SegmentRole::Durable,
-            };
-            if let Some((removed, why)) = self.check(*base, *sizes, trusted, role)? {
-                self.cut_after(&bases[place + 1..], listing, removed, why)?;
+            checked_from = checked_from.or(Some(base));
+            let trusted = opening.recover_from.filter(|_| indexes == Indexes::Present);
+            if let Some((removed, why)) = self.check(base, sizes, trusted, candidate.role())? {
+                self.cut_after(&bases[index + 1..], listing, removed, why)?;
                 break;
             }
         }
@@ -87,6 +110,25 @@ impl Recovery<'_> {
             .chain(unsealed)
             .min()
             .unwrap_or(self.log_end))
+    }
+
+    /// Renames a file that has the name of a segment but cannot be one. Returns true if it did.
+    fn set_aside_if_foreign(&mut self, candidate: &Candidate) -> Result<bool, LogFault> {
+        if !candidate.may_be_foreign(self.log_end) {
+            return Ok(false);
+        }
+        let Some(end) = self.end_before_foreign(candidate.base, candidate.sizes, candidate.is_last)? else {
+            return Ok(false);
+        };
+        self.set_aside(candidate.base)?;
+        self.log_end = end;
+        Ok(true)
+    }
+
+    /// Loads a segment below the recovery point without checking its batches. Returns true if it did.
+    fn trust_if_durable(&mut self, candidate: &Candidate) -> Result<bool, LogFault> {
+        let is_durable = candidate.position.is_lt() && candidate.indexes == Indexes::Present;
+        Ok(is_durable && self.trust(candidate.base, candidate.sizes, candidate.is_last)?)
     }
 
     /// The notes of what is durable go, and those of segments that are gone. The others wait for the next sync, as before.
