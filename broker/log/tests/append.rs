@@ -19,7 +19,7 @@ fn a_batch_gets_the_next_offsets_and_the_leaders_epoch_and_keeps_its_bytes() {
     let (_disk, mut log) = fresh(LogConfig::default());
     append(&mut log, &values(3));
     let sent = values(2);
-    let appended = log.append_as_leader(&sent, by_leader(4)).unwrap();
+    let appended = log.append_as_leader(None, &sent, by_leader(4)).unwrap();
 
     assert_eq!((appended.first, appended.last), (Offset(3), Offset(4)));
     assert_eq!(appended.log_append_time, None);
@@ -84,7 +84,7 @@ fn log_append_time_is_the_brokers_and_stands_in_the_answer() {
         ..by_leader(0)
     };
     let sent = values(3);
-    let appended = log.append_as_leader(&sent, later).unwrap();
+    let appended = log.append_as_leader(None, &sent, later).unwrap();
 
     assert_eq!(appended.log_append_time, Some(later.now));
     let stored = &batches(&log.view(), Offset::ZERO)[0];
@@ -130,7 +130,7 @@ fn a_log_knows_a_repeated_batch_before_it_is_appended() {
 fn a_gap_in_the_sequence_is_refused_and_nothing_is_written() {
     let (_disk, mut log) = fresh(LogConfig::default());
     append(&mut log, &sequenced(9, 0, 0, 3));
-    let refused = refusal(log.append_as_leader(&sequenced(9, 0, 4, 1), by_leader(0)));
+    let refused = refusal(log.append_as_leader(None, &sequenced(9, 0, 4, 1), by_leader(0)));
 
     assert!(matches!(
         refused,
@@ -203,7 +203,7 @@ fn a_follower_keeps_offsets_and_epochs() {
     let (_disk, mut leader) = fresh(LogConfig::default());
     append(&mut leader, &values(3));
     leader.begin_epoch(LeaderEpoch(2));
-    leader.append_as_leader(&values(2), by_leader(2)).unwrap();
+    leader.append_as_leader(None, &values(2), by_leader(2)).unwrap();
     let fetched = read_all(&leader.view(), Offset::ZERO);
     let (_disk, mut follower) = fresh(LogConfig::default());
     let cut = fetched.slice(..fetched.len() - 1);
@@ -220,7 +220,7 @@ fn a_follower_keeps_offsets_and_epochs() {
 fn a_follower_refuses_damage_gaps_back_and_leaves_newer_epochs_out() {
     let (_disk, mut leader) = fresh(LogConfig::default());
     append(&mut leader, &values(3));
-    leader.append_as_leader(&values(2), by_leader(5)).unwrap();
+    leader.append_as_leader(None, &values(2), by_leader(5)).unwrap();
     let fetched = read_all(&leader.view(), Offset::ZERO);
     let (_disk, mut follower) = fresh(LogConfig::default());
 
@@ -272,7 +272,9 @@ fn a_full_disk_refuses_and_recovers_by_itself() {
     append(&mut log, &values(3));
     let before = read_all(&log.view(), Offset::ZERO);
     disk.set_capacity(Some(before.len() as u64 + 300));
-    let error = log.append_as_leader(&sized(10, 100), by_leader(0)).unwrap_err();
+    let error = log
+        .append_as_leader(None, &sized(10, 100), by_leader(0))
+        .unwrap_err();
     assert!(
         matches!(error, AppendError::Fault(LogFault::DiskFull { .. })),
         "{error:?}"
@@ -299,7 +301,7 @@ fn a_disk_that_is_full_at_any_moment_costs_nothing_that_was_appended() {
         disk.set_capacity(Some(capacity));
         for n in 0..30 {
             let end = log.log_end();
-            match log.append_as_leader(&sequenced(9, 0, end.0 as i32, 1), by_leader(n / 10)) {
+            match log.append_as_leader(None, &sequenced(9, 0, end.0 as i32, 1), by_leader(n / 10)) {
                 Ok(appended) => assert_eq!(appended.first, end),
                 Err(AppendError::Fault(LogFault::DiskFull { .. })) => refused += 1,
                 Err(other) => panic!("{other}"),
@@ -310,7 +312,10 @@ fn a_disk_that_is_full_at_any_moment_costs_nothing_that_was_appended() {
             let end = log.log_end();
             // Epochs never go back: a log in which they did would be cut there.
             let batch = sequenced(9, 0, end.0 as i32, 1);
-            assert_eq!(log.append_as_leader(&batch, by_leader(3)).unwrap().first, end);
+            assert_eq!(
+                log.append_as_leader(None, &batch, by_leader(3)).unwrap().first,
+                end
+            );
         }
         publish_all(&mut log);
         let before = read_all(&log.view(), Offset::ZERO);
@@ -336,7 +341,7 @@ fn a_follower_whose_disk_is_full_has_whatever_came_before() {
     let (_disk, mut leader) = fresh(LogConfig::default());
     let batches: Vec<_> = (0..30).map(|n| sequenced(9, 0, n, 1)).collect();
     for batch in &batches {
-        leader.append_as_leader(batch, by_leader(0)).unwrap();
+        leader.append_as_leader(None, batch, by_leader(0)).unwrap();
     }
     publish_all(&mut leader);
     let fetched = read_all(&leader.view(), Offset::ZERO);
@@ -411,7 +416,7 @@ fn what_is_foreseen_as_one_write_is_one_and_no_sync() {
             _ => {}
         }
         let (is_one, (writes, syncs)) = (log.is_one_write(batch.bytes.len()), disk.writes_and_syncs());
-        let appended = log.append_as_leader(&batch, by_leader(turn / 100)).unwrap();
+        let appended = log.append_as_leader(None, &batch, by_leader(turn / 100)).unwrap();
         if is_one {
             assert_eq!(
                 (disk.writes_and_syncs(), appended.sync),
@@ -456,10 +461,10 @@ fn a_coordinators_records_need_no_sequence_and_an_old_sync_says_nothing_after_a_
         origin: Origin::Coordinator,
         ..by_leader(0)
     };
-    log.append_as_leader(&values(4), coordinator).unwrap();
+    log.append_as_leader(None, &values(4), coordinator).unwrap();
     let job = log.sync_job().unwrap().unwrap();
     log.truncate_to(Offset(0)).unwrap();
-    log.append_as_leader(&values(4), coordinator).unwrap();
+    log.append_as_leader(None, &values(4), coordinator).unwrap();
     log.synced(job.run().unwrap());
 
     assert_eq!(log.recovery_point(), Offset(0));
@@ -493,7 +498,7 @@ fn a_full_disk_without_room_for_index_entries_does_not_keep_records_from_becomin
             log.synced(job.run().unwrap());
         }
         disk.set_capacity(Some(capacity));
-        while log.append_as_leader(&sized(1, 50), by_leader(0)).is_ok() {}
+        while log.append_as_leader(None, &sized(1, 50), by_leader(0)).is_ok() {}
         let end = log.log_end();
         let job = log.sync_job().expect("a full disk is no reason to give up");
         if let Some(job) = job {

@@ -62,7 +62,7 @@ fn an_end_inside_a_batch_takes_the_whole_batch() {
 fn truncation_takes_epochs_watermark_and_recovery_point_back() {
     let (_disk, mut log) = fresh(small());
     for epoch in 0..4 {
-        log.append_as_leader(&values(5), by_leader(epoch)).unwrap();
+        log.append_as_leader(None, &values(5), by_leader(epoch)).unwrap();
     }
     publish_all(&mut log);
     sync(&mut log);
@@ -98,7 +98,7 @@ fn truncation_takes_epochs_watermark_and_recovery_point_back() {
 #[test]
 fn an_epoch_in_which_nothing_was_written_goes_with_a_truncation_to_the_log_end() {
     let (_disk, mut log) = fresh(small());
-    log.append_as_leader(&values(5), by_leader(0)).unwrap();
+    log.append_as_leader(None, &values(5), by_leader(0)).unwrap();
     log.begin_epoch(LeaderEpoch(1));
     publish_all(&mut log);
     assert_eq!(log.latest_epoch(), Some(LeaderEpoch(1)));
@@ -120,7 +120,7 @@ fn truncation_takes_producers_back() {
         append(&mut log, &sequenced(9, 0, n, 1));
     }
     log.truncate_to(Offset(17)).unwrap();
-    refusal(log.append_as_leader(&sequenced(9, 0, 18, 1), by_leader(0)));
+    refusal(log.append_as_leader(None, &sequenced(9, 0, 18, 1), by_leader(0)));
     assert_eq!(append(&mut log, &sequenced(9, 0, 17, 1)).first, Offset(17));
 }
 
@@ -143,7 +143,7 @@ fn a_new_leader_knows_its_epoch_at_once_and_writes_it_with_the_first_record() {
     assert_eq!(log.view().end_offset_for_epoch(LeaderEpoch(7)), end);
     assert_eq!(written(), "0\n1\n0 0\n");
 
-    log.append_as_leader(&values(1), by_leader(7)).unwrap();
+    log.append_as_leader(None, &values(1), by_leader(7)).unwrap();
     assert_eq!(written(), "0\n2\n0 0\n7 5\n");
 }
 
@@ -298,7 +298,7 @@ fn a_full_disk_does_not_keep_records_from_being_deleted() {
     let (disk, mut log) = fresh(config.clone());
     for n in 0..40 {
         let epoch = i32::try_from(n).unwrap() / 5;
-        log.append_as_leader(&at_time(NOW.0 + n), by_leader(epoch))
+        log.append_as_leader(None, &at_time(NOW.0 + n), by_leader(epoch))
             .unwrap();
     }
     publish_all(&mut log);
@@ -315,7 +315,7 @@ fn a_full_disk_does_not_keep_records_from_being_deleted() {
     assert!(!deleted.is_empty());
 
     disk.set_capacity(None);
-    log.append_as_leader(&values(1), by_leader(7)).unwrap();
+    log.append_as_leader(None, &values(1), by_leader(7)).unwrap();
     let (end, shown) = (log.log_end(), log.view().epochs());
     let opening = Opening {
         log_start: log.log_start(),
@@ -336,7 +336,8 @@ fn what_a_full_disk_has_cut_off_is_forgotten_with_its_producer() {
         let (disk, mut log) = fresh(config.clone());
         let batches: Vec<_> = (0..30).map(|n| sequenced(9, 0, n, 1)).collect();
         for (n, batch) in batches.iter().enumerate() {
-            log.append_as_leader(batch, by_leader(n as i32 / 5)).unwrap();
+            log.append_as_leader(None, batch, by_leader(n as i32 / 5))
+                .unwrap();
         }
         disk.set_capacity(Some(0));
 
@@ -350,7 +351,7 @@ fn what_a_full_disk_has_cut_off_is_forgotten_with_its_producer() {
         );
         disk.set_capacity(None);
         for (n, batch) in batches.iter().enumerate().skip(end as usize) {
-            let appended = log.append_as_leader(batch, by_leader(6)).unwrap();
+            let appended = log.append_as_leader(None, batch, by_leader(6)).unwrap();
             assert_eq!(
                 (appended.outcome, appended.first),
                 (AppendOutcome::Written, Offset(n as i64)),

@@ -109,13 +109,13 @@ fn epochs_are_written_again_before_the_recovery_point_passes_them() {
     for seed in 0..24 {
         let (disk, mut log) = fresh(small());
         for epoch in 0..4 {
-            log.append_as_leader(&values(3), by_leader(epoch)).unwrap();
+            log.append_as_leader(None, &values(3), by_leader(epoch)).unwrap();
         }
         publish_all(&mut log);
         fail_a_sync(&disk, &mut log);
 
         let mut log = killed_and_started(&disk, log);
-        log.append_as_leader(&values(3), by_leader(4)).unwrap();
+        log.append_as_leader(None, &values(3), by_leader(4)).unwrap();
         sync(&mut log);
         disk.crash(seed);
 

@@ -52,7 +52,7 @@ fn write_under(
     };
     let mut builder = BatchBuilder::new(Codec::None).producer(producer).transactional();
     builder.append(NOW.0, None, Some(b"v"), &[]);
-    log.append_in(
+    log.append_as_leader(
         Some(InTransaction::Records(guard)),
         &parsed(builder),
         by_leader(leader_epoch),
@@ -85,7 +85,7 @@ fn mark(
         origin: Origin::Coordinator,
         ..by_leader(0)
     };
-    log.append_in(
+    log.append_as_leader(
         Some(InTransaction::Marker(epochs)),
         &marker.batch(NOW.0 - 1),
         append,

@@ -232,7 +232,7 @@ fn a_gap_between_segments_cuts_nothing() {
             let expected = (0..90).step_by(3).filter(|at| !(bases[2]..bases[3]).contains(at));
             assert_eq!(found, expected.collect());
             assert_eq!(
-                log.append_as_leader(&values(1), by_leader(9)).is_ok(),
+                log.append_as_leader(None, &values(1), by_leader(9)).is_ok(),
                 cleanup == CleanupPolicy::Delete
             );
         }

@@ -76,7 +76,7 @@ fn what_is_too_large_without_its_compression_is_refused_with_its_size() {
     };
     let (_disk, mut log) = fresh(config);
     let batch = swelling(Codec::Gzip);
-    let (refused, peak) = peak_of(|| log.append_as_leader(&batch, by_leader(0)));
+    let (refused, peak) = peak_of(|| log.append_as_leader(None, &batch, by_leader(0)));
     let AppendRefusal::BatchTooLarge { size_bytes, .. } = refusal(refused) else {
         panic!("another refusal");
     };

@@ -40,7 +40,11 @@ fn goes_on(disk: &SimDisk, opening: Opening, producers: i64, sent: i32, what: &s
         }
     }
     assert_eq!(log.log_end(), end, "{what}");
-    let older = log.append_as_leader(&sequenced(0, 3, (sent - IN_FLIGHT - 1) * 2, 2), by_leader(0));
+    let older = log.append_as_leader(
+        None,
+        &sequenced(0, 3, (sent - IN_FLIGHT - 1) * 2, 2),
+        by_leader(0),
+    );
     assert!(
         matches!(refusal(older), AppendRefusal::OutOfOrderSequence { .. }),
         "{what}"

@@ -56,7 +56,7 @@ fn read_somewhere(view: &ReadView, step: i64) -> u64 {
 
 /// One append, and now and then a cut of what is not committed, a deletion, a release or a commit.
 fn move_on(log: &mut Log, round: i64) {
-    log.append_as_leader(&numbered(log.log_end().0), by_leader(0))
+    log.append_as_leader(None, &numbered(log.log_end().0), by_leader(0))
         .unwrap();
     match round % 50 {
         10 => drop(log.truncate_to(log.bounds().high_watermark).unwrap()),

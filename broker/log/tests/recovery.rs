@@ -143,11 +143,11 @@ fn a_wrong_length_in_the_tail_ends_the_log_there() {
 fn what_an_earlier_leader_wrote_behind_a_later_one_ends_the_log() {
     let (disk, mut log) = fresh(LogConfig::default());
     let size = log
-        .append_as_leader(&sized(3, 30), by_leader(4))
+        .append_as_leader(None, &sized(3, 30), by_leader(4))
         .unwrap()
         .size_bytes;
     for _ in 0..5 {
-        log.append_as_leader(&sized(3, 30), by_leader(4)).unwrap();
+        log.append_as_leader(None, &sized(3, 30), by_leader(4)).unwrap();
     }
     drop(log);
     let file = disk
@@ -184,7 +184,7 @@ fn a_recovery_point_behind_the_end_is_pulled_back() {
 #[test]
 fn a_log_that_ends_before_its_start_begins_anew_there() {
     let (disk, mut log) = written(small_segments());
-    log.append_as_leader(&sequenced(9, 0, 0, 1), by_leader(3))
+    log.append_as_leader(None, &sequenced(9, 0, 0, 1), by_leader(3))
         .unwrap();
     drop(log);
     let opening = Opening {
@@ -226,7 +226,7 @@ fn epochs_are_built_anew_when_their_checkpoint_is_torn() {
         for opening in [recovering(0), clean()] {
             let (disk, mut log) = fresh(small_segments());
             append(&mut log, &values(3));
-            log.append_as_leader(&values(3), by_leader(5)).unwrap();
+            log.append_as_leader(None, &values(3), by_leader(5)).unwrap();
             let job = log.close().unwrap().unwrap();
             log.synced(job.run().unwrap());
             let shown = log.view().epochs();
@@ -267,7 +267,7 @@ fn producers_come_back_from_the_snapshot_and_what_followed() {
         assert_eq!(log.log_end(), Offset(61));
         append(&mut log, &sequenced(9, 0, 59, 1));
         assert_eq!(log.log_end(), Offset(61));
-        refusal(log.append_as_leader(&sequenced(9, 0, 62, 1), by_leader(0)));
+        refusal(log.append_as_leader(None, &sequenced(9, 0, 62, 1), by_leader(0)));
     }
 }
 
@@ -286,7 +286,7 @@ fn a_damaged_snapshot_is_dropped_and_an_older_one_used() {
 
     assert!(!files(&disk, ".snapshot").contains(&newest));
     append(&mut log, &sequenced(9, 0, 60, 1));
-    refusal(log.append_as_leader(&sequenced(9, 0, 62, 1), by_leader(0)));
+    refusal(log.append_as_leader(None, &sequenced(9, 0, 62, 1), by_leader(0)));
 }
 
 #[test]
@@ -390,7 +390,7 @@ proptest! {
         for step in steps {
             match step {
                 Step::Append(count, size) => {
-                    log.append_as_leader(&sized(count, size), by_leader(epoch)).unwrap();
+                    log.append_as_leader(None, &sized(count, size), by_leader(epoch)).unwrap();
                     publish_all(&mut log);
                 }
                 Step::Sync => {
@@ -585,7 +585,7 @@ fn a_log_is_opened_and_read_on_a_full_disk_and_written_to_when_there_is_room() {
     for room in (-400..400).step_by(4) {
         let (disk, mut log) = fresh(config.clone());
         for n in 0..60 {
-            log.append_as_leader(&nth(n), by_leader(n / 20)).unwrap();
+            log.append_as_leader(None, &nth(n), by_leader(n / 20)).unwrap();
         }
         let written = found(&mut log);
         drop(log);
@@ -598,9 +598,9 @@ fn a_log_is_opened_and_read_on_a_full_disk_and_written_to_when_there_is_room() {
 
         assert_eq!(report.tail_cut, None, "room {room}");
         assert!(found(&mut log) == written, "room {room}");
-        let repeated = log.append_as_leader(&nth(59), by_leader(2)).unwrap();
+        let repeated = log.append_as_leader(None, &nth(59), by_leader(2)).unwrap();
         assert_eq!(repeated.outcome, AppendOutcome::Duplicate, "room {room}");
-        let refused = log.append_as_leader(&sized(1, 900), by_leader(2));
+        let refused = log.append_as_leader(None, &sized(1, 900), by_leader(2));
         assert!(
             matches!(refused, Err(AppendError::Fault(LogFault::DiskFull { .. }))),
             "{refused:?}"
@@ -615,7 +615,7 @@ fn a_log_is_opened_and_read_on_a_full_disk_and_written_to_when_there_is_room() {
             found(&mut log) == written,
             "room {room}: no part of an index counts"
         );
-        let next = log.append_as_leader(&nth(60), by_leader(3)).unwrap();
+        let next = log.append_as_leader(None, &nth(60), by_leader(3)).unwrap();
         assert_eq!(next.outcome, AppendOutcome::Written, "room {room}");
         let synced = log.close().unwrap().unwrap().run().unwrap();
         log.synced(synced);

@@ -64,9 +64,9 @@ fn l12_without_times_age_goes_by_the_clock() {
         now: WallMs(NOW.0 + ms),
         ..by_leader(0)
     };
-    log.append_as_leader(&at_time(-1), at(1_000)).unwrap();
+    log.append_as_leader(None, &at_time(-1), at(1_000)).unwrap();
     assert_eq!(bases(&disk), [0]);
-    log.append_as_leader(&at_time(-1), at(1_001)).unwrap();
+    log.append_as_leader(None, &at_time(-1), at(1_001)).unwrap();
     assert_eq!(bases(&disk), [0, 2]);
 }
 

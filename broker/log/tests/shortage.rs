@@ -69,10 +69,10 @@ fn a_batch_is_appended_and_synced_by_the_next_attempt_whichever_call_is_refused(
         let mut log = open().or_else(|_| open()).unwrap().0;
         for n in 0..20 {
             let batch = sequenced(9, 0, n * 3, 3);
-            match log.append_as_leader(&batch, by_leader(n / 7)) {
+            match log.append_as_leader(None, &batch, by_leader(n / 7)) {
                 Ok(_) => {}
                 Err(AppendError::Fault(fault)) if fault.passes() => {
-                    log.append_as_leader(&batch, by_leader(n / 7)).unwrap();
+                    log.append_as_leader(None, &batch, by_leader(n / 7)).unwrap();
                 }
                 Err(other) => panic!("call {nth}: {other}"),
             }

@@ -25,7 +25,7 @@ fn with_header(batch: &Batch, change: impl FnOnce(&mut BatchHeader)) -> Batch {
 
 fn refused(config: LogConfig, batch: &Batch) -> AppendRefusal {
     let (_disk, mut log) = fresh(config);
-    let refusal = refusal(log.append_as_leader(batch, by_leader(0)));
+    let refusal = refusal(log.append_as_leader(None, batch, by_leader(0)));
     assert_eq!(log.log_end(), Offset(0), "nothing is appended");
     refusal
 }

@@ -53,7 +53,7 @@ pub(super) fn commit(work: &mut Work<'_>, to: ReplyId, commit: Commit, staging: 
         }
     }
     if !records.is_empty() {
-        work.append_in(staging.map(Transactional::Offsets), records, Then::Rest);
+        work.append_as_leader(staging.map(Transactional::Offsets), records, Then::Rest);
     }
     work.reply_when_written(to, Reply::Commit(Ok(results)));
 }

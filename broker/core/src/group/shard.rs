@@ -102,7 +102,7 @@ impl Shard {
             Request::Commit(commit) => self.commit(out, at, to, commit, None),
             Request::Stage(staging, commit) => self.commit(out, at, to, commit, Some(staging)),
             Request::End(marker) => {
-                work.append_in(Some(Transactional::Marker(marker)), Vec::new(), Then::Rest);
+                work.append_as_leader(Some(Transactional::Marker(marker)), Vec::new(), Then::Rest);
                 work.reply_when_written(to, Reply::End(Ok(())));
             }
             Request::Fetch(fetch) => self.fetch(out, to, fetch),

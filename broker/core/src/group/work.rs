@@ -227,11 +227,11 @@ impl Work<'_> {
 
     /// Appends.
     pub fn append(&mut self, records: Vec<Record>, then: Then) -> WriteId {
-        self.append_in(None, records, then)
+        self.append_as_leader(None, records, then)
     }
 
     /// Appends what may be a part of a transaction.
-    pub fn append_in(
+    pub fn append_as_leader(
         &mut self,
         transactional: Option<Transactional>,
         records: Vec<Record>,

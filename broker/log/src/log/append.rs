@@ -101,18 +101,11 @@ impl Log {
     /// Validates a batch (what [`crate::check_payload`] returned) in the order, gives it the next offsets
     /// and the leader's epoch, and writes it. Its payload is not copied.
     ///
-    /// # Errors
-    /// The first rule that it breaks; faults of the disk. The log is then as before.
-    pub fn append_as_leader(&mut self, batch: &Batch, append: LeaderAppend) -> Result<Appended, AppendError> {
-        self.append_in(None, batch, append)
-    }
-
-    /// As [`Log::append_as_leader`], for what may be a part of a transaction. Records that come without their guard are taken
-    /// on the producer's word.
+    /// Transactional records that come without their verification guard are not verified.
     ///
     /// # Errors
-    /// The same, and what T-20 and T-27 refuse.
-    pub fn append_in(
+    /// The first rule that it breaks, including T-20 and T-27; faults of the disk. The log is then as before.
+    pub fn append_as_leader(
         &mut self,
         transaction: Option<InTransaction>,
         batch: &Batch,

@@ -139,7 +139,7 @@ fn a_producer_goes_on_from_a_batch_that_has_no_records_any_more_also_at_a_new_re
         (AppendOutcome::Duplicate, Offset(1))
     );
     let gap = filled(of_producer(7, 4), &[("a", Some("5"))]);
-    assert!(follower.append_as_leader(&gap, by_leader(0)).is_err());
+    assert!(follower.append_as_leader(None, &gap, by_leader(0)).is_err());
 }
 
 /// Only the last one stayed. A producer that had five unanswered was told of a gap by a replica that had copied the cleaned log.
@@ -177,7 +177,12 @@ fn the_last_committed_batch_of_a_producer_stays_while_a_later_one_may_be_cut_off
     append(&mut log, &filled(of_producer(7, 0), &[("a", Some("1"))]));
     append(&mut log, &plain(&[("a", Some("2"))]));
     seal(&mut log);
-    (log.append_as_leader(&filled(of_producer(7, 1), &[("b", Some("3"))]), by_leader(0))).unwrap();
+    (log.append_as_leader(
+        None,
+        &filled(of_producer(7, 1), &[("b", Some("3"))]),
+        by_leader(0),
+    ))
+    .unwrap();
 
     clean(&mut log, NOW).unwrap();
 
@@ -242,7 +247,7 @@ fn nothing_is_cleaned_that_is_young_or_not_committed_or_not_durable() {
     assert!(clean(&mut log, after(1_000)).is_some());
 
     let (_, mut log) = table();
-    log.append_as_leader(&twice, by_leader(0)).unwrap();
+    log.append_as_leader(None, &twice, by_leader(0)).unwrap();
     seal(&mut log);
     assert_eq!(clean(&mut log, NOW), None);
 
@@ -350,7 +355,7 @@ fn a_replica_that_copies_a_compacted_log_learns_where_each_leader_epoch_starts()
             origin: partition_log::Origin::Coordinator,
             ..by_leader(epoch)
         };
-        log.append_as_leader(&batch, append).unwrap();
+        log.append_as_leader(None, &batch, append).unwrap();
     }
     let mut marker = of_producer(7, -1).transactional().control();
     marker.append(NOW.0, Some(&[0; 4]), Some(&[0; 6]), &[]);
@@ -358,9 +363,9 @@ fn a_replica_that_copies_a_compacted_log_learns_where_each_leader_epoch_starts()
         origin: partition_log::Origin::Coordinator,
         ..by_leader(4)
     };
-    log.append_as_leader(&parsed(marker), append).unwrap();
+    log.append_as_leader(None, &parsed(marker), append).unwrap();
     for round in 0..3 {
-        log.append_as_leader(&plain(&[("k", Some("v"))]), by_leader(5 + round))
+        log.append_as_leader(None, &plain(&[("k", Some("v"))]), by_leader(5 + round))
             .unwrap();
         support::publish_all(&mut log);
         seal(&mut log);

@@ -84,7 +84,7 @@ pub fn end_transaction(log: &mut Log, id: i64, commits: bool) {
         origin: Origin::Coordinator,
         ..by_leader(0)
     };
-    log.append_as_leader(&parsed(builder), append).unwrap();
+    log.append_as_leader(None, &parsed(builder), append).unwrap();
     publish_all(log);
 }
 

@@ -134,7 +134,7 @@ pub fn append_marker(log: &mut Log, marker: &Batch) {
         origin: Origin::Coordinator,
         ..by_leader(0)
     };
-    log.append_as_leader(marker, append).unwrap();
+    log.append_as_leader(None, marker, append).unwrap();
     publish_all(log);
 }
 
@@ -151,7 +151,7 @@ pub fn by_leader(epoch: i32) -> LeaderAppend {
 }
 
 pub fn append(log: &mut Log, batch: &Batch) -> Appended {
-    let appended = log.append_as_leader(batch, by_leader(0)).unwrap();
+    let appended = log.append_as_leader(None, batch, by_leader(0)).unwrap();
     publish_all(log);
     appended
 }

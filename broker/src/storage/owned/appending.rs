@@ -48,7 +48,7 @@ impl Owned {
         let appended = self
             .settle_recovery_point(shared)
             .map_err(AppendError::Fault)
-            .and_then(|()| self.log.append_in(wish.transaction, batch, how));
+            .and_then(|()| self.log.append_as_leader(wish.transaction, batch, how));
         ticket.0.wrote_for(shared.clock.now().since(began));
         match appended {
             Ok(appended) => {

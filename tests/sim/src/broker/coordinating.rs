@@ -311,7 +311,7 @@ impl Broker {
             now: Self::wall(at),
             origin: Origin::Coordinator,
         };
-        match hosted.log.append_in(transaction, batch, append) {
+        match hosted.log.append_as_leader(transaction, batch, append) {
             Ok(appended) => {
                 self.sync_as_needed(at, partition, appended.sync, out);
                 let (by, end) = (self.incarnation, appended.last.next());

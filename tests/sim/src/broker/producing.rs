@@ -315,7 +315,7 @@ impl Broker {
         };
         let appended = match hosted
             .log
-            .append_in(guard.map(InTransaction::Records), &batch, append)
+            .append_as_leader(guard.map(InTransaction::Records), &batch, append)
         {
             Ok(appended) => appended,
             Err(AppendError::Refused(AppendRefusal::OutOfOrderSequence { .. })) => {
