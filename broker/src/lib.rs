@@ -2,6 +2,7 @@
 //!
 //! A shell: it carries out. What must never be in it: a decision that the simulator should judge, anything of the
 //! controller, Kafka's bytes beyond the handlers, protobuf beyond `controllers` and `replication`.
+#![deny(clippy::unwrap_used)]
 
 mod cleaner;
 mod clients;

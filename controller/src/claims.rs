@@ -68,7 +68,6 @@ fn called(role: Role) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use metadata::principal::Principal;
 
     use super::*;

@@ -220,7 +220,6 @@ pub fn draw(entropy: &dyn Entropy) -> u128 {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use host::{OsDisk, SeededEntropy};
 

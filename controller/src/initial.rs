@@ -57,7 +57,6 @@ impl Initial {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use bytes::Bytes;
     use host::OsEntropy;
     use metadata::config::Secret;

@@ -4,6 +4,7 @@
 //! around the decisions), [`inbox`] and [`published`] (its two sides), [`services`] (who asks).
 //!
 //! Never here: a decision about the cluster, Kafka's wire protocol, anything of the broker.
+#![deny(clippy::unwrap_used)]
 
 mod announce;
 mod claims;

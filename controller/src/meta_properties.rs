@@ -35,7 +35,6 @@ pub fn read(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     const ME: ControllerId = ControllerId(3001);

@@ -92,7 +92,6 @@ impl Credentials for Users {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use host::OsEntropy;
     use metadata::config::{NodeConfig, Secret};
     use metadata::image::Image;

@@ -2,7 +2,6 @@
 //!
 //! With the feature `mutants`, `MILLRACE_MUTANT` plants a fault that this must catch: `commit_before_sync` or
 //! `vote_not_synced`.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::sync::mpsc::channel;
 

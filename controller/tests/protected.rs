@@ -1,5 +1,4 @@
 //! Controllers that speak TLS: who is a node comes in as himself, and nobody else comes in.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::net::TcpListener;
 use std::path::PathBuf;

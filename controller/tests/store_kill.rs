@@ -2,7 +2,6 @@
 //!
 //! Law: what was acknowledged is there after a kill; a damaged store holds everything acknowledged or is not started
 //! on, and never has a hole. `STORE_KILL_ROUNDS` and `STORE_DAMAGE_ROUNDS` set how often; `STORE_SEED` the choices.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,

@@ -170,7 +170,6 @@ pub enum Command {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use crate::cluster::offsets::Place;
     use crate::commands::config::target::Target;

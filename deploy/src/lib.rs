@@ -9,6 +9,7 @@
 //! [`cluster`], what speaks to a cluster; [`terminal`], what speaks to a person; [`outcome`], [`typed`] and
 //! [`address`], words that all of them use. [`node`] is what the programs of the nodes begin with, which are installed with
 //! this one.
+#![deny(clippy::unwrap_used)]
 
 pub mod address;
 pub mod args;

@@ -1,5 +1,4 @@
 //! `millrace certificates` as an operator gives it, and what others make of its files: openssl, keytool.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeMap;
 use std::fs;

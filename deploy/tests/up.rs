@@ -1,6 +1,5 @@
 //! `millrace up` with programs that stand in for the nodes: how it begins, what it reports, how it ends.
 //! The nodes themselves are tested with the real ones in `tests/`.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpListener};

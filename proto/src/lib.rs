@@ -2,6 +2,7 @@
 //! `metadata`.
 //!
 //! Protobuf types stop at the services that speak them. Never here: decisions, Kafka's wire protocol.
+#![deny(clippy::unwrap_used)]
 
 pub mod convert;
 

@@ -1,6 +1,5 @@
 //! `src/v1.rs` is what `proto/*.proto` say. It is kept, not made at each build: what makes it takes longer to build than all
 //! that uses it.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::path::Path;
 

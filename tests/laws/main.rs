@@ -1,5 +1,4 @@
 //! Laws that a planted fault must break. With the cargo feature `mutants`, `MILLRACE_MUTANT` names the fault.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use ids::{MetadataOffset, Term};
 use metadata::batch::{MetadataBatch, Provenance};

@@ -154,7 +154,6 @@ pub fn versions(address: &str) -> Result<(bool, String)> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

@@ -156,7 +156,6 @@ fn run<const N: usize>(program: &str, options: [&str; N], paths: &[&Path]) -> Re
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

@@ -2,6 +2,7 @@
 //!
 //! Shared by the end-to-end tests and by `cargo show`. It starts, breaks, asks and compares; it must never
 //! contain logic of the cluster, and nothing that ships may depend on it.
+#![deny(clippy::unwrap_used)]
 
 pub mod access;
 pub mod ask;

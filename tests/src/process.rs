@@ -194,7 +194,6 @@ pub fn owner_of_connection(local: u16, remote: u16, pids: &[u32]) -> Option<u32>
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use std::net::{TcpListener, TcpStream};
 

@@ -3,7 +3,6 @@
 //! Each rule is a function from the source tree to its complaints, and each has a twin test that plants a
 //! violation, so that a rule can never quietly stop looking. A rule only reads text: it must never build,
 //! run or change what it judges.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 mod circles;
 mod imports;
@@ -263,6 +262,13 @@ fn a_module_without_a_header_is_caught() {
 fn property_tests_run_with_a_fixed_seed() {
     let seed = std::env::var("PROPTEST_RNG_SEED").expect("`.cargo/config.toml` sets it");
     assert!(seed.parse::<u64>().is_ok(), "proptest ignores the seed {seed:?}");
+}
+
+#[test]
+fn every_library_denies_unwrap() {
+    holds(words::libraries_that_may_unwrap(&Tree::of_this_workspace()));
+    let tree = Tree::planted("broker/src/lib.rs", "//! x\n");
+    assert_eq!(words::libraries_that_may_unwrap(&tree).len(), 1);
 }
 
 #[test]

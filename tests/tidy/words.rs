@@ -18,6 +18,18 @@ pub fn modules_without_a_header(tree: &Tree) -> Vec<String> {
         .collect()
 }
 
+/// Complaints about libraries that do not deny `unwrap`. The workspace's lint table cannot exempt integration tests.
+pub fn libraries_that_may_unwrap(tree: &Tree) -> Vec<String> {
+    let libraries = tree
+        .files
+        .iter()
+        .filter(|file| file.path.ends_with("/src/lib.rs"));
+    libraries
+        .filter(|file| !file.code.contains("#![deny(clippy::unwrap_used)]"))
+        .map(|file| format!("{}: add `#![deny(clippy::unwrap_used)]`", file.path))
+        .collect()
+}
+
 /// Complaints about tests that sleep or never run.
 pub fn sleeps_and_ignored_tests(tree: &Tree) -> Vec<String> {
     let mut complaints = Vec::new();

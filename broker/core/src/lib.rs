@@ -4,6 +4,7 @@
 //! Every module is a step machine or a pure decision: something happened, so this must be done. The shell carries the
 //! effects out and reports back. Pure. Never here: IO, clocks, entropy, threads, async, hash order, floats, Kafka's
 //! wire types and error codes, the log's types, gRPC types. Time enters as [`time::Moment`], chance as an argument.
+#![deny(clippy::unwrap_used)]
 
 pub mod coordinator;
 pub mod fetch;

@@ -1,5 +1,4 @@
 //! Builders for tests: small clusters, in the domain's words.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,4 @@
 //! The laws of the data plane, over random histories.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 mod model;
 

@@ -1,7 +1,6 @@
 //! Each planted defect breaks the law that guards against it, so the checks in `laws.rs` can fail. Runs with
 //! `--features mutants`; each test owns the one mutant that is selected meanwhile.
 #![cfg(feature = "mutants")]
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 mod model;
 

@@ -129,7 +129,6 @@ fn parse_unserved(value: &str) -> Vec<IncarnationId> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use super::*;
 

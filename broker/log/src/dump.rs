@@ -252,7 +252,6 @@ const BODY_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use super::*;
     use host::SimDisk;

@@ -17,6 +17,7 @@
 //!
 //! What must never be in it: replicas, in-sync sets, requests, error codes, async, a clock or a file system of
 //! its own.
+#![deny(clippy::unwrap_used)]
 
 mod checkpoint;
 mod cleaner;

@@ -1,7 +1,5 @@
 //! Appending and reading back, as leader and as follower.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use bytes::Bytes;

@@ -1,7 +1,5 @@
 //! Cutting a log at either end, and what goes with it.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use host::{Disk, WallMs};

@@ -1,7 +1,5 @@
 //! A log directory: whose it is, what it remembers, what it deletes.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use std::path::Path;

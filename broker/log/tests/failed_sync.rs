@@ -1,7 +1,5 @@
 //! A sync that fails tells so once, and the disk then seems to be well. Nothing that it was to save is taken for saved.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use host::{Disk, OpenHow, SyncFault};

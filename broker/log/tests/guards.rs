@@ -1,7 +1,5 @@
 //! What a leader's log lets into a transaction, and which markers end one (T-4, T-5, T-20, T-23, T-27).
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use ids::{LeaderEpoch, ProducerId};

@@ -1,8 +1,6 @@
 //! Recovery rebuilds damaged indexes of segments below the recovery point, which no later start checks again. A rebuild that
 //! is interrupted by a full disk, a kill or a power loss must not leave an incomplete index that the next start trusts.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use host::{Disk, SimDisk};

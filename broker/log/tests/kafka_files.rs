@@ -1,7 +1,5 @@
 //! Files as Apache Kafka leaves them when it ends in the middle of something.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use std::collections::BTreeSet;

@@ -1,7 +1,5 @@
 //! What compressed batches cost: memory follows the blocks of their codec, and not what they hold.
 
-#![allow(clippy::unwrap_used)]
-
 #[path = "../../wire/tests/protocol/ledger.rs"]
 mod ledger;
 mod support;

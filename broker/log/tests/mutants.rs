@@ -1,6 +1,5 @@
 //! A planted fault breaks the law that guards against it, so that law can fail. Runs with `--features mutants`.
 #![cfg(feature = "mutants")]
-#![allow(clippy::unwrap_used)]
 
 mod support;
 

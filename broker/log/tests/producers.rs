@@ -1,7 +1,5 @@
 //! What a log knows of those who write to it, after all of its replicas ended at once.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use host::{Disk, OpenHow, SimDisk};

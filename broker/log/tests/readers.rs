@@ -1,7 +1,5 @@
 //! Readers on other threads while the owner appends, rolls, cuts and deletes; and idle logs.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,7 +1,5 @@
 //! Opening after a clean end, after a kill, after a power loss, after damage.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use std::path::Path;

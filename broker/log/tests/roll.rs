@@ -1,7 +1,5 @@
 //! When a segment ends, and what stands in its files then (L-6 to L-15).
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use host::{Disk, WallMs};

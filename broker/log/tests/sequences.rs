@@ -1,7 +1,5 @@
 //! What idempotent producers rely on.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use proptest::prelude::*;

@@ -1,8 +1,6 @@
 //! What runs out is not broken: whichever call is refused once, for want of a descriptor or of memory, costs no more than
 //! another attempt.
 
-#![allow(clippy::unwrap_used)]
-
 #[path = "support/short_disk.rs"]
 mod short_disk;
 mod support;

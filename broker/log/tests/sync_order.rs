@@ -1,8 +1,6 @@
 //! Sync jobs run on other threads, in any order or not at all. A power loss must never take what was durable before, or what a
 //! finished job has covered.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use host::{Disk, SimDisk, SyncFault};

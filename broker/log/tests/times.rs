@@ -1,7 +1,5 @@
 //! Offsets by time (L-47, L-48).
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use ids::Offset;

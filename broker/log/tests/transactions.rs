@@ -1,7 +1,5 @@
 //! What markers do to a log: last stable offset, aborted transactions, restarts (F-7, F-8, T-6, L-9).
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use host::Disk;

@@ -1,7 +1,5 @@
 //! What a produced batch is asked, rule by rule and in order.
 
-#![allow(clippy::unwrap_used)]
-
 mod support;
 
 use bytes::Bytes;

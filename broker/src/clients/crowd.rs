@@ -35,7 +35,6 @@ fn names_one(request: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use wire::messages::api_versions::ApiVersionsRequest;
     use wire::messages::fetch::FetchRequest;
     use wire::{ApiVersion, CorrelationId, frame};

@@ -165,7 +165,6 @@ fn read(disk: &dyn Disk, path: &Path) -> Option<Followed> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use host::{OsDisk, replace_file};
     use ids::{MetadataOffset, Term};
 

@@ -33,7 +33,6 @@ impl Controllers {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use metadata::config::ControllerAddress;
     use tokio::net::TcpSocket;
 

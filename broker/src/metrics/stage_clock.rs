@@ -122,7 +122,6 @@ impl StageClock {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use host::{SimClock, WallMs};
 
     use super::*;

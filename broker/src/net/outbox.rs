@@ -199,7 +199,6 @@ async fn send_copied(peer: Peer<'_>, slice: &FileSlice) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use futures::FutureExt;
     use host::{Disk as _, OpenHow, OsDisk};
     use tokio::io::AsyncReadExt as _;

@@ -283,7 +283,6 @@ impl Drop for Taken {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use futures::FutureExt;
 
     use super::*;

@@ -278,7 +278,6 @@ impl Read for Silence {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use futures::FutureExt;
     use metadata::config::TlsVersion;
 

@@ -68,7 +68,6 @@ fn seal_piece(sealed: &mut Sealed, parts: &[Part], mut next: Place, bench: &mut 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use std::sync::Arc;
     use std::time::Duration;
 

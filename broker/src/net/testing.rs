@@ -1,5 +1,4 @@
 //! Connections by TLS for tests.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use metadata::config::{ClientAuth, Secret, Store, TlsSettings, TlsVersion};
 use net::Stream;

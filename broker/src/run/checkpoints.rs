@@ -162,7 +162,6 @@ fn remove(dirs: &Dirs, doomed: Doomed) -> Option<Doomed> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
     use std::path::{Path, PathBuf};
 

@@ -37,7 +37,6 @@ pub async fn watch(dirs: Arc<Dirs>, told: UnboundedSender<Told>) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
     use std::path::PathBuf;
 

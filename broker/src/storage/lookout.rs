@@ -94,7 +94,6 @@ impl Lookout {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use std::io::{Read as _, Write as _};
     use std::os::unix::net::UnixStream;
     use std::sync::mpsc::channel;

@@ -1,5 +1,4 @@
 //! A broker that follows, on a disk in memory, for the tests of what its lane does.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

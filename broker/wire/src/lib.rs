@@ -24,6 +24,7 @@
 //!
 //! Must never be in here: behaviour (what to answer), metadata, sockets, clocks. Wire types stop at the handlers of the
 //! broker; sentinels such as −1 exist only in this crate.
+#![deny(clippy::unwrap_used)]
 
 mod api;
 pub mod batch;

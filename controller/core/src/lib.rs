@@ -14,6 +14,7 @@
 //!
 //! Pure. Never here: openraft, gRPC types, Kafka's wire, clocks, entropy, threads, async, logging. Time comes in as a
 //! [`time::Moment`], entropy as part of a command, and everything that happened is returned.
+#![deny(clippy::unwrap_used)]
 
 mod chance;
 pub mod command;

@@ -3,6 +3,7 @@
 //! The published crate of this name builds the tables of all its sixteen precisions when the first histogram is made: 27 MB in every
 //! controller, for numbers that only openraft's feature `runtime-stats` would show. This one has what openraft calls without that
 //! feature, and can go when the other builds only the table that is used. Must not: be used by anybody else.
+#![deny(clippy::unwrap_used)]
 
 use std::fmt;
 use std::marker::PhantomData;

@@ -1,5 +1,4 @@
 //! The keeper on a real disk, through restarts.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::path::Path;
 use std::sync::Arc;

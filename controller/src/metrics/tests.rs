@@ -1,5 +1,4 @@
 //! Each number changes when what it counts happens.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
 //! Directories whose files were emptied, or are gone.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::fs;
 use std::net::TcpListener;

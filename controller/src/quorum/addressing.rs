@@ -346,7 +346,6 @@ const ANOTHER_INCARNATION: &str = "another incarnation";
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     fn node(id: i32, directory: &str, cluster_id: Option<&str>) -> Addressing {

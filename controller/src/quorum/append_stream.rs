@@ -73,7 +73,6 @@ impl AppendStream {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use futures::FutureExt;
 
     use super::*;

@@ -1,5 +1,4 @@
 //! Who stands for election on which disk. Time is the runtime's own here: a minute passes at once.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;

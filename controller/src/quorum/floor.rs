@@ -175,7 +175,6 @@ fn parse(bytes: &[u8; SLOT_BYTES]) -> Option<(u64, Floor)> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use host::OsDisk;
 

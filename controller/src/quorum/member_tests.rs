@@ -1,5 +1,4 @@
 //! Members of a quorum in one process, over real connections and real stores, without a driver.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -60,7 +60,6 @@ fn votes_in(stored: &StoredMembership, id: u64, directory: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use std::collections::BTreeMap;
 
     use openraft::Membership;

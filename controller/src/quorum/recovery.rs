@@ -148,7 +148,6 @@ fn lost_voters(me: u64, known: &Membership<u64, Peer>, answers: &Answers) -> Res
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     /// Who of five would go on, where each has a log that ends so, or a new disk.

@@ -73,7 +73,6 @@ pub fn membership_of(seats: &Seats) -> Result<Membership<u64, Peer>, String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

@@ -173,7 +173,6 @@ fn answer_in(text: &str) -> Option<io::Error> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use host::{OpenHow, OsDisk};
 

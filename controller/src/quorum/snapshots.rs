@@ -309,7 +309,6 @@ fn cut_short(error: io::Error) -> io::Error {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::super::types::{CommittedLeader, LogId};
     use super::*;
     use host::{OsDisk, SimDisk};

@@ -1,5 +1,4 @@
 //! What a store must still hold after it was closed, lost the power, or was damaged.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::io;
 use std::path::Path;

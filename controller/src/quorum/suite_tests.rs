@@ -1,5 +1,4 @@
 //! The consensus library's own suite for logs and state machines, on every backend.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::sync::Arc;
 

@@ -106,7 +106,6 @@ fn put_blocks(file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use host::{SimDisk, SyncFault};
 

@@ -287,7 +287,6 @@ fn note(observed: Option<&Observed>, position: DumpHeader) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use tokio::sync::watch;
 
     use super::*;

@@ -1,5 +1,4 @@
 //! What tests of those who look at a desk begin with.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -5,7 +5,6 @@
 //! Every run is decided by its seed and is a process of its own; [`chance`] lists each source of chance and how it is closed. In the environment:
 //! `TURMOIL_SEED` begins there, `TURMOIL_SEEDS` runs so many, `TURMOIL_MILLIS` disturbs each for so long, `TURMOIL_ONLY=kill,loss` allows only these faults, and
 //! `TURMOIL_STORY=1` prints everything that was seen. A law that breaks fails the run and prints the command that repeats it.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 #![allow(clippy::print_stdout, reason = "it reports to a terminal")]
 
 mod chance;

@@ -256,7 +256,6 @@ fn question(topic: &str, partitions: &[i32], timestamp: i64, isolation: Isolatio
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

@@ -1,5 +1,4 @@
 //! Plans for clusters that are made up.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeSet;
 

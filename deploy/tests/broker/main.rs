@@ -1,5 +1,4 @@
 //! The broker as a process, with a controller that stands in for the quorum: what goes over its sockets.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 mod beginning;
 mod created;

@@ -1,7 +1,5 @@
 //! What operators and probes see of a broker.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use wire::messages::fetch::{FetchPartition, FetchTopic};

@@ -1,5 +1,4 @@
 //! The command against a broker made up here: what is asked, what is shown, and how it ends.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 mod access;
 mod made_up;

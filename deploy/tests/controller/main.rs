@@ -1,5 +1,4 @@
 //! Controllers as processes: how they begin, lead, hand over and are watched.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,

@@ -1,7 +1,6 @@
 //! What operators and probes see of controllers.
 
 use crate::support::{Controllers, eventually};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 /// The body of the answer, once it has this status.
 async fn ask(port: u16, path: &str, status: u16) -> Option<String> {

@@ -61,7 +61,6 @@ fn room(number: u64, limit: u64) -> Room {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

@@ -5,6 +5,7 @@
 //! [`OsClock`], [`OsEntropy`]) and inside a simulation ([`SimDisk`], [`SimClock`], [`SeededEntropy`]).
 //!
 //! What must never be in it: a domain noun (topic, partition, broker, record), a decision, async.
+#![deny(clippy::unwrap_used)]
 
 mod bind;
 mod clock;

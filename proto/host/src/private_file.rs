@@ -46,7 +46,6 @@ pub fn give_to(path: &Path, user: u32) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use std::os::unix::fs::PermissionsExt;
 

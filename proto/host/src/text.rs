@@ -61,7 +61,6 @@ fn unreadable(why: &str) -> io::Error {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use proptest::prelude::*;
 
     use super::*;

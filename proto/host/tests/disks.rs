@@ -1,7 +1,5 @@
 //! What every disk promises, asked of the real one and of the simulated one; and what only a simulated one can do.
 
-#![allow(clippy::unwrap_used)]
-
 use std::io::{ErrorKind, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,7 +1,5 @@
 //! What people do to directories beside us: they move them behind links, and lock them from Java.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 use std::io::ErrorKind;
 use std::os::unix::fs::symlink;

@@ -2,6 +2,7 @@
 //! directory's IDs in the Java properties format.
 //!
 //! This crate is pure: it reads no clock and generates no random IDs.
+#![deny(clippy::unwrap_used)]
 
 pub mod meta_properties;
 mod moment;

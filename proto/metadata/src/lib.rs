@@ -6,6 +6,7 @@
 //! [`explain`] (how people look at it).
 //!
 //! Pure. Never here: IO, clocks, entropy, threads, async, hash order, Kafka wire types, gRPC types.
+#![deny(clippy::unwrap_used)]
 
 pub mod access;
 pub mod batch;

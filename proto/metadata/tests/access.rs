@@ -1,5 +1,4 @@
 //! What is decided by rules, against a model that looks through all of them one by one; and whose quota counts.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::net::IpAddr;
 

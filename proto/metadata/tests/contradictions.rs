@@ -1,5 +1,4 @@
 //! Records that cannot follow from the state before them, each refused with what it contradicts.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use ids::Uuid;
 use ids::*;

@@ -1,6 +1,5 @@
 //! Laws of the image over random histories: what is dumped comes back, batches may be cut anywhere, a delta leads
 //! from one image to the other, and every state on the way is sound.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeSet;
 

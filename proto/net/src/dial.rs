@@ -77,7 +77,6 @@ pub(crate) fn prepare(stream: &TcpStream) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use socket2::{Domain, Socket, Type};
     use tokio::net::TcpListener;
 

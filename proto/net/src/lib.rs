@@ -1,6 +1,7 @@
 //! Connections between machines: listening and dialling at every address of a name, plain or by TLS, and gRPC on them.
 //!
 //! What must never be in it: a message, a retry, a decision about what somebody may do.
+#![deny(clippy::unwrap_used)]
 
 mod called;
 mod channel;

@@ -78,7 +78,6 @@ fn answered(name: &Name, answer: io::Result<Vec<SocketAddr>>) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use std::sync::mpsc;
 
     use super::*;

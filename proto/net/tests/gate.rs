@@ -1,5 +1,4 @@
 //! Who comes in where only nodes may, and what the others hear.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::io;
 use std::time::Duration;

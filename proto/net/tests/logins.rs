@@ -1,5 +1,4 @@
 //! Who logs in where only nodes may, and what the others hear.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeMap;
 use std::io;

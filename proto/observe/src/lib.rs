@@ -7,6 +7,7 @@
 //!
 //! Counting is one atomic addition: no lock, nothing allocated. Everything else happens when somebody looks. Must not
 //! know what is counted, or decide whether a process is ready.
+#![deny(clippy::unwrap_used)]
 
 mod certificates;
 mod denials;

@@ -24,7 +24,6 @@ fn levels(list: &str) -> Option<Targets> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use tracing::Level;
 

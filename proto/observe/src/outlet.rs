@@ -274,7 +274,6 @@ impl End {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use std::io::Read as _;
     use std::sync::mpsc::{Receiver, Sender, channel};
 

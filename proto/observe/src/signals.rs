@@ -102,7 +102,6 @@ fn listen(kind: Signal, mut came: impl FnMut() + Send + 'static) -> io::Result<(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use rustix::process::{getpid, kill_process};
 
     use super::*;

@@ -1,5 +1,4 @@
 //! The endpoint as a probe and a scraper see it.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -67,7 +67,6 @@ pub(crate) fn write(token: &str) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use proptest::prelude::*;
 
     use super::*;

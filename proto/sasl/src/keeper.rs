@@ -109,7 +109,6 @@ async fn keep(into: watch::Sender<Held>, hurry: Arc<Notify>, settings: TokenSett
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use std::sync::atomic::{AtomicU32, Ordering};
 
     use bytes::Bytes;

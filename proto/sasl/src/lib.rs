@@ -2,6 +2,7 @@
 //!
 //! `server` is the end at which somebody logs in, `login` the one that does it, `fetch` how either gets keys and tokens from
 //! elsewhere. What must never be in it: a socket, a frame of any protocol, a decision about what somebody may do.
+#![deny(clippy::unwrap_used)]
 
 mod answer;
 mod bearer;

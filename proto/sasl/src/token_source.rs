@@ -127,7 +127,6 @@ impl Tokens {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use std::sync::atomic::{AtomicI64, Ordering};
     use std::time::Duration;
 

@@ -1,5 +1,4 @@
 //! Both ends against each other, with passwords.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -39,7 +39,6 @@ impl TryFrom<v1::ConfigResource> for ConfigResource {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

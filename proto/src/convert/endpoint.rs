@@ -64,7 +64,6 @@ impl TryFrom<v1::FeatureRange> for (String, LevelRange) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

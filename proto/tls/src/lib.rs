@@ -5,6 +5,7 @@
 //! configurations of what was read, and `trust` judges the certificates of others during each handshake.
 //!
 //! What must never be in it: a socket, a decision about what somebody may do, cryptography.
+#![deny(clippy::unwrap_used)]
 
 mod error;
 mod expiry;

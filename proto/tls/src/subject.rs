@@ -77,7 +77,6 @@ fn escaped(value: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use proptest::prelude::*;
     use x509_parser::prelude::FromDer;
 

@@ -3,6 +3,7 @@
 //!
 //! Must never: hold cluster logic of its own. Processes here carry effects out, as the shells do; what must be judged
 //! lives in the pure crates.
+#![deny(clippy::unwrap_used)]
 
 pub mod agenda;
 pub mod broker;

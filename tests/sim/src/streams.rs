@@ -247,7 +247,6 @@ fn deliver(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use crate::chance::Chance;
     use crate::network::Weather;

@@ -82,7 +82,6 @@ pub fn with_names(names: &Path, command: &Command) -> Command {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

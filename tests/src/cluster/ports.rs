@@ -80,7 +80,6 @@ fn is_free(port: u16) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use std::process::Command;
     use std::sync::atomic::{AtomicBool, Ordering};

@@ -143,7 +143,6 @@ fn pump(links: &Links, mut source: TcpStream, mut sink: TcpStream, from: Option<
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::super::ports;
     use super::*;
     use std::time::Duration;

@@ -211,7 +211,6 @@ fn one_record(reader: &mut Reader<'_>) -> Result<(i64, i64, Vec<u8>)> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

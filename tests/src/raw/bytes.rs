@@ -173,7 +173,6 @@ pub fn put_varint(out: &mut Vec<u8>, value: i64) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

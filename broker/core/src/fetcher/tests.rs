@@ -1,5 +1,4 @@
 //! Claims about fetching from a leader, one test each. Convergence of whole logs stands in `tests/laws.rs`.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use super::*;
 use crate::offsets::EpochEnd;

@@ -1,5 +1,4 @@
 //! Claims about following the metadata, one test each.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use metadata::dump::dump;
 use proptest::prelude::*;

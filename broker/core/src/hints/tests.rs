@@ -1,5 +1,4 @@
 //! Claims about hints and holds, one test each (KIP-951).
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use ids::LeaderEpoch;
 

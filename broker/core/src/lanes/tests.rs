@@ -1,5 +1,4 @@
 //! Claims about what a change of the metadata asks of a broker, one test each.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use ids::DirectoryId;
 use ids::Uuid;

@@ -1,5 +1,4 @@
 //! A broker's life as transcripts: what happens on the left, what the broker does on the right.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use ids::Uuid;
 use ids::{ControllerId, IncarnationId};

@@ -1,5 +1,4 @@
 //! Claims about one connection, one test each. The laws over random histories stand in `tests/laws.rs`.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use super::*;
 

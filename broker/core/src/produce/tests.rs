@@ -1,5 +1,4 @@
 //! Claims about waits, one test each.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use super::*;
 use crate::testing::{at, partition};

@@ -1,5 +1,4 @@
 //! Claims about producer ids, one test each (T-12).
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use super::*;
 use crate::testing::at;

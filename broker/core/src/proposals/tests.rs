@@ -1,5 +1,4 @@
 //! Claims about the way of proposals to the controller, one test each (R3.56).
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use ids::{LeaderEpoch, PartitionEpoch};
 

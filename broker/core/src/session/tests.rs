@@ -1,5 +1,4 @@
 //! Claims about fetch sessions, one test each.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use super::*;
 use crate::testing::{TOPIC, at};

@@ -1,5 +1,4 @@
 //! A witness among brokers that answer, or do not.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use super::*;
 use crate::testing::{at, cluster, fenced};

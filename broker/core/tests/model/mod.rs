@@ -1,7 +1,6 @@
 //! A partition on three brokers, built from the shipped replica and fetcher over a log that is nothing but a list, and
 //! a controller that is nothing but the rules of AlterPartition and of clean elections. It checks the laws of
 //! replication after every step; it must not decide anything that the core decides.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 #![allow(dead_code, reason = "each test binary uses its part")]
 
 pub mod connection;

@@ -381,7 +381,6 @@ pub(crate) fn go_back(sequence: i32, by: i32) -> i32 {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use super::*;
     use wire::batch::{Batch, BatchBuilder, ProducerState};

@@ -124,7 +124,6 @@ fn decode_producer(entry: &[u8]) -> Option<(ProducerId, Producer)> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use super::*;
 

@@ -276,7 +276,6 @@ impl AbortedEntry {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use super::*;
     use host::{Disk, SimDisk};

@@ -363,7 +363,6 @@ impl<E: Entry> Index<E> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
 
     use super::*;
     use host::{Disk, SimDisk};

@@ -1,7 +1,5 @@
 //! Compaction, and logs that move to another directory: rule by rule, as laws, and with an end at every change of the disk.
 
-#![allow(clippy::unwrap_used)]
-
 mod crashes;
 mod laws;
 mod moving;

@@ -1,7 +1,6 @@
 //! Builders for the tests of the log: batches as clients send them, and logs on a disk in memory.
 
 #![allow(dead_code, reason = "each test file uses its part")]
-#![allow(clippy::unwrap_used)]
 
 pub mod sequences;
 

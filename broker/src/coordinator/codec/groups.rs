@@ -159,7 +159,6 @@ fn group_from_wire(value: GroupMetadataValue) -> GroupValue {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use ids::{TopicId, Uuid};
 

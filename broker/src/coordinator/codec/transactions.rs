@@ -101,7 +101,6 @@ fn from_wire(value: TransactionLogValue) -> Result<Transaction, i8> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     fn record(change: impl FnOnce(&mut Transaction)) -> Record {

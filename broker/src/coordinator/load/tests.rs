@@ -1,5 +1,4 @@
 //! Logs as a disk or compaction may leave them.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::path::Path;
 

@@ -140,7 +140,6 @@ fn ago(millis: i64) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
     use std::sync::Arc;
 

@@ -105,7 +105,6 @@ impl Dirs {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
     use std::path::{Path, PathBuf};
     use std::sync::Arc;

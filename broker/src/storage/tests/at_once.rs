@@ -1,5 +1,4 @@
 //! Whoever brings a small append to an idle lane does it himself; nothing else, and never out of turn.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};

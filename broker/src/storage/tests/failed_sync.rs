@@ -1,6 +1,5 @@
 //! A sync that fails takes its log directory offline, as any other failure of a disk does. The process goes on: it may have
 //! other directories.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use broker_core::fetcher::Outcome;
 use broker_core::lanes::Action;

@@ -1,6 +1,5 @@
 //! A full disk refuses writes and costs nothing else: no log directory goes offline because of it, whatever the broker is
 //! doing. What any other fault does to a directory.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::sync::Arc;
 

@@ -1,5 +1,4 @@
 //! What a loss of power may leave of a log that was cut shortly before: nothing that was never written.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use broker_core::lanes::Action;
 use broker_core::offsets::LogStart;

@@ -1,5 +1,4 @@
 //! The wire protocol from outside: agreement with other implementations, golden bytes, hostile bytes, batches.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 mod agreement;
 mod batches;

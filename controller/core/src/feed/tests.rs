@@ -1,5 +1,4 @@
 //! What followers are given, event by event.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use ids::{MetadataOffset, Term};
 use metadata::batch::MetadataBatch;

@@ -1,5 +1,4 @@
 //! A leader and what it sees, step by step.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use ids::ControllerId;
 

@@ -1,5 +1,4 @@
 //! The controller from outside: transcripts, the rows of the rules, laws over random histories.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 mod access;
 mod beginning;

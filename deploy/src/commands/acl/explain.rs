@@ -226,7 +226,6 @@ impl Judged {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use metadata::access::{Authorizer, PatternType, ResourceType};
 

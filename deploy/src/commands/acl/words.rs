@@ -306,7 +306,6 @@ fn no_host(text: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::super::show;
     use super::*;
     use crate::args::{Cli, Command};

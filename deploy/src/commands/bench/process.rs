@@ -113,7 +113,6 @@ fn of_text(text: &str) -> Option<Usage> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

@@ -353,7 +353,6 @@ fn broken(path: &Path, why: &str) -> Failure {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     const DAY: Duration = Duration::from_secs(24 * 60 * 60);

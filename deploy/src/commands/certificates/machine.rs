@@ -67,7 +67,6 @@ impl FromStr for Machine {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     fn read(text: &str) -> Vec<String> {

@@ -91,7 +91,6 @@ pub fn file(holder: &Holder, place: &Path, nodes: &[Holder]) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use metadata::config::{BrokerSettings, ClientAuth, ControllerSettings, NodeConfig, Store, StoreType};
 

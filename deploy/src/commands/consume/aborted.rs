@@ -39,7 +39,6 @@ impl Aborted {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use wire::batch::BatchBuilder;
     use wire::codec::Codec;
     use wire::messages::fetch::AbortedTransaction;

@@ -129,7 +129,6 @@ pub fn json(record: &Record) -> Value {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use bytes::Bytes;
 

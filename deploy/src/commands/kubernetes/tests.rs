@@ -1,5 +1,4 @@
 //! What is made of Kubernetes' objects, and what is written to them.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -119,7 +119,6 @@ impl Seek {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use ids::{MetadataOffset, Term};
     use metadata::batch::{MetadataBatch, Provenance};
     use metadata::record::{ConfigResource, Record};

@@ -132,7 +132,6 @@ impl<R: BufRead> Read for Decoding<R> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use proptest::prelude::*;
 
     use super::*;

@@ -230,7 +230,6 @@ fn sequence_after(base: i32, records: usize) -> i32 {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     fn rounds(separator: Option<&str>, partitions: i32) -> Rounds {

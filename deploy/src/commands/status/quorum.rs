@@ -289,7 +289,6 @@ impl<'a> Leading<'a> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use wire::messages::describe_quorum::{Listener, ReplicaState};
 

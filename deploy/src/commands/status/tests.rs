@@ -1,5 +1,4 @@
 //! What `status` makes of what it was told.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeMap;
 

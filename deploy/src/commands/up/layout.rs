@@ -381,7 +381,6 @@ impl Binaries {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use host::SeededEntropy;
 

@@ -248,7 +248,6 @@ fn lost_lines(plan: &Plan, failure: &Failure) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     /// After a start on data it proposed to create the topic that was there.

@@ -468,7 +468,6 @@ pub fn planned(dir: &std::path::Path, secure: bool) -> Plan {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     fn args(controllers: u8, brokers: u8, port: u16, sets: &[(&str, &str)]) -> UpArgs {

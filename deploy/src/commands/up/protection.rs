@@ -120,7 +120,6 @@ fn certificates(plan: &Plan, now: WallMs) -> Result<Vec<String>, Failure> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use crate::commands::up::plan::planned as plan;
     use host::{SimClock, replace_file};

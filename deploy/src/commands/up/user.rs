@@ -118,7 +118,6 @@ pub async fn expect_let_in(plan: &Plan) -> Result<(), Failure> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use crate::commands::up::plan::planned as plan;
     use host::{SeededEntropy, replace_file};

@@ -1,5 +1,4 @@
 //! Golden bytes of every record, and refusals of bytes that are not ours.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use super::*;
 use crate::access::{

@@ -40,7 +40,6 @@ fn read(given: &str) -> Option<MetricsListener> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use crate::config::{BrokerSettings, ControllerSettings};
 

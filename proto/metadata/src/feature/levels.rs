@@ -211,7 +211,6 @@ impl LevelRange {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use crate::image::Image;
 

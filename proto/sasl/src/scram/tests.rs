@@ -1,5 +1,4 @@
 //! Both ends against published and other exchanges, and against each other.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use metadata::access::ScramMechanism::{self, Sha256, Sha512};
 use metadata::config::Secret;

@@ -1,5 +1,4 @@
 //! Signatures by each kind of key, as others made them.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use serde_json::json;
 

@@ -1,7 +1,5 @@
 //! What is told about files that change and certificates that end, as time goes by.
 
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
-
 use std::path::{Path, PathBuf};
 
 use metadata::config::{ClientAuth, Store, StoreType, TlsVersion};

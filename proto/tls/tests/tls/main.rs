@@ -1,7 +1,5 @@
 //! The crate as a node and its operator meet it: files made by the usual tools, and handshakes without a socket.
 
-#![allow(clippy::unwrap_used)]
-
 mod java;
 mod pki;
 mod reasons;

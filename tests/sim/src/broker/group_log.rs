@@ -85,7 +85,7 @@ fn offset_of(value: OffsetCommitValue) -> OffsetValue {
         metadata: value.metadata,
         committed_ms: value.commit_timestamp,
         expires_ms: None,
-        topic: topic.map(|topic| TopicId(topic)),
+        topic: topic.map(TopicId),
     }
 }
 

@@ -1,5 +1,4 @@
 //! For each invariant a made-up history that it must reject, one step away from one that it accepts.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,6 +1,5 @@
 //! Every class of anomaly has a made-up history that the oracle must reject, each one step away from a history
 //! that it accepts.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use super::*;
 

@@ -30,7 +30,6 @@ pub fn told() -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use std::collections::BTreeSet;
 

@@ -101,7 +101,6 @@ pub fn named(text: &str) -> Result<&'static [Cell], String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
 
     #[test]

@@ -90,7 +90,6 @@ impl Hook {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use futures::FutureExt as _;
 
     use super::*;

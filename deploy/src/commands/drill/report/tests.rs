@@ -1,5 +1,4 @@
 //! A report of made-up steps, as it is judged and told.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
 //! Tests of the configuration layer, by subject.
-#![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
 
 mod client;
 mod defaults;
