@@ -18,11 +18,11 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use host::Clock;
 use ids::{BrokerId, MetadataOffset, Moment, Term};
-use metadata::dump::{DumpHeader, dump};
-use metadata::finalising::is_lowered;
+use metadata::dump::{SnapshotHeader, snapshot_records};
+use metadata::finalising::is_downgrade;
 use metadata::image::Image;
 use metadata::record::Record;
-use metadata::replay::Application;
+use metadata::replay::ReplayOutcome;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
@@ -344,7 +344,7 @@ impl Shell {
             return;
         };
         match published.application {
-            Application::Applied => {
+            ReplayOutcome::Applied => {
                 let records = match self.led {
                     Some(_) => &self.metrics.appended,
                     None => &self.metrics.fetched,
@@ -355,7 +355,7 @@ impl Shell {
                     announce::changes(&self.published.image(), &published.delta);
                 }
                 let (before, after) = (self.published.image(), &publication.image);
-                if is_lowered(&before, after) {
+                if is_downgrade(&before, after) {
                     // An older release may come back now, and could not replay what the higher level wrote.
                     self.quorum.forget_upto(publication.position.0);
                 }
@@ -364,12 +364,15 @@ impl Shell {
                     .records
                     .iter()
                     .any(|record| *record != Record::NoOp);
-                self.history
-                    .applied(before, says.then(|| published.bytes.clone()), after.dump_header());
+                self.history.applied(
+                    before,
+                    says.then(|| published.bytes.clone()),
+                    after.snapshot_header(),
+                );
                 self.published
                     .push(&published.batch, published.bytes, publication.image);
             }
-            Application::Skipped(why) => {
+            ReplayOutcome::Skipped(why) => {
                 tracing::debug!(?why, base_offset = %published.batch.base_offset, "batch skipped");
             }
         }
@@ -396,11 +399,11 @@ fn describe(quarantine: &Quarantine) -> String {
 pub fn image_of(dump: Dump) -> Result<Image, String> {
     let records: Result<Vec<_>, _> = dump.records.iter().map(|bytes| Record::decode(bytes)).collect();
     let records = records.map_err(|error| error.to_string())?;
-    let header = DumpHeader {
+    let header = SnapshotHeader {
         next_offset: MetadataOffset(dump.next_offset),
         last_term: Term(dump.last_term),
     };
-    Image::from_dump(header, records).map_err(|error| error.to_string())
+    Image::from_snapshot(header, records).map_err(|error| error.to_string())
 }
 
 /// The dump of an image.
@@ -415,6 +418,6 @@ pub fn dump_of(image: &Image) -> Dump {
     Dump {
         next_offset,
         last_term: image.last_term.0,
-        records: dump(image).map(|record| record.encode()).collect(),
+        records: snapshot_records(image).map(|record| record.encode()).collect(),
     }
 }

@@ -24,9 +24,9 @@ impl Election {
         // The change that takes the last new replica into the ISR also ends a reassignment, and may make it the leader.
         let has_joined = before.is_reassigning() && after.recovery == LeaderRecovery::Recovered;
         Some(
-            if before.in_sync.contains(&leader) || (has_joined && !before.in_sync.is_empty()) {
+            if before.isr.contains(&leader) || (has_joined && !before.isr.is_empty()) {
                 Election::InSync
-            } else if before.eligible.contains(&leader) {
+            } else if before.elr.contains(&leader) {
                 Election::Eligible
             } else {
                 Election::Unclean

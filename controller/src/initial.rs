@@ -17,7 +17,7 @@ impl Initial {
     pub fn hashed(configured: &[InitialCredential], entropy: &dyn Entropy) -> Initial {
         let hashed = configured.iter().map(|user| {
             let (mechanism, iterations) = (user.mechanism, user.iterations);
-            let credential = match &user.with {
+            let credential = match &user.secret {
                 InitialSecret::Password { password, salt } => {
                     let salt = salt.clone().unwrap_or_else(|| sasl::salt(entropy));
                     sasl::credential(password.reveal(), &salt, iterations, mechanism)
@@ -40,7 +40,7 @@ impl Initial {
         Initial(hashed.collect())
     }
 
-    /// That of a user. It holds as long as the metadata is not begun with it (`Access::is_begun`).
+    /// That of a user. It holds as long as the metadata is not begun with it (`Access::is_bootstrapped`).
     #[must_use]
     pub fn initial(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         let mut all = self.0.iter();
@@ -67,7 +67,7 @@ mod tests {
         InitialCredential {
             user: "alice".to_owned(),
             mechanism: ScramMechanism::Sha256,
-            with,
+            secret: with,
             iterations: 8192,
         }
     }

@@ -1,6 +1,6 @@
 //! An image in the pieces that followers are sent, and that the history keeps.
 
-use metadata::dump::dump;
+use metadata::dump::snapshot_records;
 use metadata::image::Image;
 use millrace_proto::v1;
 
@@ -9,7 +9,7 @@ const PIECE_BYTES: usize = 256 * 1024;
 
 /// At least one; each is made when it is asked for.
 pub fn pieces(image: &Image) -> impl Iterator<Item = v1::SnapshotPiece> + '_ {
-    let mut rest = dump(image).peekable();
+    let mut rest = snapshot_records(image).peekable();
     let mut is_over = false;
     std::iter::from_fn(move || {
         if is_over {

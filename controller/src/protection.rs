@@ -36,7 +36,7 @@ impl Protection {
         for listener in &settings.listeners {
             listeners.push(opened.listener(listener, settings, users, fetch)?);
         }
-        let dialling = match (&settings.tls_to_controllers, &settings.login_to_controllers) {
+        let dialling = match (&settings.controller_tls, &settings.controller_sasl) {
             (None, None) => None,
             (tls, login) => {
                 // Equal to that of the listener, and so read once: for those who go out it means nothing.
@@ -61,7 +61,7 @@ impl Protection {
 }
 
 fn with_login(nodes: Nodes, settings: &ControllerSettings, fetch: &Fetch) -> Nodes {
-    match &settings.login_to_controllers {
+    match &settings.controller_sasl {
         Some(login) => nodes.with_login(login, fetch),
         None => nodes,
     }

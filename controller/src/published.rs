@@ -11,7 +11,7 @@ use bytes::Bytes;
 use controller_core::feed::{Feed, Give, Limits, Subscription};
 use ids::MetadataOffset;
 use metadata::batch::MetadataBatch;
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -99,7 +99,7 @@ impl Published {
     }
 
     /// A stream of a follower that stands at `position`.
-    pub fn subscribe(&self, position: DumpHeader) -> Subscription {
+    pub fn subscribe(&self, position: SnapshotHeader) -> Subscription {
         Subscription::begin(&self.feed.lock(), position)
     }
 

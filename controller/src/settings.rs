@@ -10,8 +10,8 @@ use crate::quorum::{ENTRIES_KEPT, Timing};
 #[must_use]
 pub fn timing(settings: &ControllerSettings) -> Timing {
     Timing {
-        election_shortest: settings.election.shortest,
-        election_longest: settings.election.longest,
+        election_shortest: settings.election.min,
+        election_longest: settings.election.max,
         snapshot_bytes: settings.snapshots.bytes_between,
         snapshot_age: settings.snapshots.age_max,
         entries_kept: ENTRIES_KEPT,

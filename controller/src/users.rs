@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use host::Entropy;
 use metadata::access::{ITERATIONS_MIN, ScramCredential, ScramMechanism};
-use metadata::config::{ControllerSettings, LoginSettings, LoginWith, SaslMechanism};
+use metadata::config::{ControllerSettings, SaslClientSettings, SaslCredentials, SaslMechanism};
 use sasl::Credentials;
 
 use crate::initial::Initial;
@@ -36,7 +36,7 @@ impl Users {
     /// Those of the configuration, for now.
     #[must_use]
     pub fn new(initial: Initial, settings: &ControllerSettings, entropy: &dyn Entropy) -> Arc<Users> {
-        let own = settings.login_to_controllers.as_ref();
+        let own = settings.controller_sasl.as_ref();
         Arc::new(Users {
             initial,
             own: own.and_then(|login| Own::hashed(login, entropy)),
@@ -53,17 +53,17 @@ impl Users {
     /// That of the metadata, or of the configuration where the metadata is not begun.
     fn kept(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         let image = self.published.get().map(|published| published.image());
-        let access = image.as_ref().map(|image| &image.access);
+        let access = image.as_ref().map(|image| &image.security);
         let kept = access.and_then(|access| access.scram.get(user, mechanism).cloned());
-        let is_begun = access.is_some_and(|access| access.is_begun);
+        let is_begun = access.is_some_and(|access| access.is_bootstrapped);
         kept.or_else(|| self.initial.initial(user, mechanism).filter(|_| !is_begun))
     }
 }
 
 impl Own {
-    fn hashed(login: &LoginSettings, entropy: &dyn Entropy) -> Option<Own> {
-        let (SaslMechanism::Scram(mechanism), LoginWith::Password { user, password }) =
-            (login.mechanism, &login.with)
+    fn hashed(login: &SaslClientSettings, entropy: &dyn Entropy) -> Option<Own> {
+        let (SaslMechanism::Scram(mechanism), SaslCredentials::Password { user, password }) =
+            (login.mechanism, &login.credentials)
         else {
             return None;
         };
@@ -111,9 +111,9 @@ mod tests {
                     initial.scram.credentials=SCRAM-SHA-256=[name=alice,password=first,iterations=4096]\n";
         let config = NodeConfig::resolve(Some(file), &[], &[]).unwrap();
         let mut settings = ControllerSettings::from_config(&config).unwrap();
-        settings.login_to_controllers = Some(LoginSettings {
+        settings.controller_sasl = Some(SaslClientSettings {
             mechanism: SaslMechanism::Scram(MECHANISM),
-            with: LoginWith::Password {
+            credentials: SaslCredentials::Password {
                 user: "node".to_owned(),
                 password: Secret::new("own"),
             },
@@ -126,11 +126,11 @@ mod tests {
         let mut image = Image::default();
         for (user, credential) in users {
             image
-                .access
+                .security
                 .scram
                 .set(user, MECHANISM, Some((*credential).clone()));
         }
-        image.access.is_begun = is_begun;
+        image.security.is_bootstrapped = is_begun;
         Arc::new(Published::new(image))
     }
 

@@ -68,7 +68,7 @@ impl Authority {
              controller.listener.names=C\nlisteners=C://127.0.0.1:1\nlistener.security.protocol.map=C:SSL\n{}",
             self.lines(name, node)
         );
-        let tls: TlsSettings = read(&file).0.tls_to_controllers.unwrap();
+        let tls: TlsSettings = read(&file).0.controller_tls.unwrap();
         Nodes::open(&tls, &[Principal::user("CN=controller")]).unwrap()
     }
 }

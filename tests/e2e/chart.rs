@@ -159,9 +159,9 @@ fn keys_reach_a_node_as_people_write_them() {
         ("authorizer.class.name", ""),
         ("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512"),
     ] {
-        assert_eq!(told[0].given_text(key), Some(text), "{key}");
+        assert_eq!(told[0].raw_value(key), Some(text), "{key}");
     }
-    assert_eq!(told[1].given_text("num.partitions"), Some("4"));
+    assert_eq!(told[1].raw_value("num.partitions"), Some("4"));
 }
 
 #[test]

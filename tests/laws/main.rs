@@ -4,7 +4,7 @@ use ids::{MetadataOffset, Term};
 use metadata::batch::{MetadataBatch, Provenance};
 use metadata::image::Image;
 use metadata::record::Record;
-use metadata::replay::Application;
+use metadata::replay::ReplayOutcome;
 
 /// Plants the fault that the environment names, if any.
 fn plant() {
@@ -31,14 +31,14 @@ fn a_batch_never_applies_without_the_one_that_it_was_decided_on() {
     let mut image = Image::default();
     assert!(matches!(
         image.apply(&batch(1, 0), Term(1)).unwrap(),
-        Application::Applied
+        ReplayOutcome::Applied
     ));
     let before = image.clone();
 
     let orphan = image.apply(&batch(1, 2), Term(1)).unwrap();
     let deposed = image.apply(&batch(1, 1), Term(2)).unwrap();
 
-    assert!(matches!(orphan, Application::Skipped(_)), "{orphan:?}");
-    assert!(matches!(deposed, Application::Skipped(_)), "{deposed:?}");
+    assert!(matches!(orphan, ReplayOutcome::Skipped(_)), "{orphan:?}");
+    assert!(matches!(deposed, ReplayOutcome::Skipped(_)), "{deposed:?}");
     assert_eq!(image, before);
 }

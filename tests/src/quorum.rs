@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use ids::{MetadataOffset, Term};
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
 use metadata::record::Record;
 use millrace_proto::v1::follow_event::Event;
@@ -78,8 +78,8 @@ pub fn image(address: &str) -> Result<Image> {
             records.extend(piece.records.iter().map(|bytes| Record::decode(bytes)));
             if piece.last {
                 let records = records.into_iter().collect::<Result<Vec<_>, _>>()?;
-                return Ok(Image::from_dump(
-                    DumpHeader {
+                return Ok(Image::from_snapshot(
+                    SnapshotHeader {
                         next_offset: MetadataOffset(piece.next_offset),
                         last_term: Term(piece.last_term),
                     },

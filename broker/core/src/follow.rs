@@ -19,10 +19,10 @@ use std::time::Duration;
 
 use ids::{BrokerId, ControllerId, IncarnationId, MetadataOffset, Moment, Term};
 use metadata::batch::MetadataBatch;
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
 use metadata::record::Record;
-use metadata::replay::{Application, Skip};
+use metadata::replay::{ReplayOutcome, SkipReason};
 
 pub use self::effect::{Effect, Fault};
 pub use self::event::{Event, Lineage, Piece, Place, StreamId};
@@ -72,7 +72,7 @@ enum Stream {
     Open,
     /// A snapshot comes; batches come after it.
     Loading {
-        header: DumpHeader,
+        header: SnapshotHeader,
         records: Vec<Record>,
     },
 }
@@ -199,7 +199,7 @@ impl Follower {
         self.progress_at = now;
         if lineage == Lineage::Differs && !self.image.is_empty() {
             effects.push(Effect::LineageDiffers {
-                held: self.image.dump_header(),
+                held: self.image.snapshot_header(),
             });
         }
         effects
@@ -220,7 +220,7 @@ impl Follower {
             };
             return Vec::new();
         }
-        match Image::from_dump(piece.header, records) {
+        match Image::from_snapshot(piece.header, records) {
             Ok(image) => {
                 self.image = Arc::new(image);
                 self.publish()
@@ -235,7 +235,7 @@ impl Follower {
         }
         let mut next = Image::clone(&self.image);
         match next.apply(batch, batch.decided_in_term) {
-            Ok(Application::Applied) => {
+            Ok(ReplayOutcome::Applied) => {
                 let mut effects = Vec::new();
                 if mutants::is_selected(Mutant::ImagePublishedMidBatch) && self.replay_half(batch) {
                     effects = self.publish();
@@ -246,8 +246,8 @@ impl Follower {
                 effects
             }
             // It is in a snapshot already.
-            Ok(Application::Skipped(Skip::OtherOffset { held, given })) if given < held => Vec::new(),
-            Ok(Application::Skipped(_)) => self.reopen(now),
+            Ok(ReplayOutcome::Skipped(SkipReason::OtherOffset { held, given })) if given < held => Vec::new(),
+            Ok(ReplayOutcome::Skipped(_)) => self.reopen(now),
             Err(fault) => vec![Effect::Stop(fault.into())],
         }
     }
@@ -300,7 +300,7 @@ impl Follower {
     fn publish(&mut self) -> Vec<Effect> {
         let caught_up = self.first_end.is_some_and(|end| end <= self.image.next_offset);
         let loading = matches!(self.stream, Stream::Loading { .. });
-        let (held, next) = (self.published.dump_header(), self.image.dump_header());
+        let (held, next) = (self.published.snapshot_header(), self.image.snapshot_header());
         if !caught_up || loading || held == next || next.next_offset < held.next_offset {
             return Vec::new();
         }

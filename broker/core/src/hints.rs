@@ -73,7 +73,7 @@ pub fn arrival(
         return Arrival::Lead;
     }
     let until = arrived.after(HOLD_MAX);
-    let electable = state.in_sync.contains(&me) || state.eligible.contains(&me);
+    let electable = state.isr.contains(&me) || state.elr.contains(&me);
     // Epochs count leaderships: if ours was the one before this, the move away from us is the news.
     let knows_better =
         deposed.is_some_and(|ours| state.leader_epoch <= ours.next() && state.leader.is_some());

@@ -95,7 +95,7 @@ fn reconfigured(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<Partitio
         return after.lookup().assigned_to(me).collect();
     }
     let topics = delta.configs.keys().filter_map(|resource| match resource {
-        ConfigResource::Topic(name) => after.topic_named(name),
+        ConfigResource::Topic(name) => after.topic_by_name(name),
         _ => None,
     });
     let held = topics.flat_map(|topic| {
@@ -170,7 +170,7 @@ pub enum Stray {
 /// is opened.
 #[must_use]
 pub fn stray(image: &Image, topic: &str, index: PartitionIndex, me: BrokerId) -> Option<Stray> {
-    let named = image.topic_named(topic);
+    let named = image.topic_by_name(topic);
     match named.and_then(|topic| topic.partitions.get(&index)) {
         None => Some(Stray::Unknown),
         Some(state) if !state.replicas.contains(&me) => Some(Stray::Elsewhere),

@@ -31,7 +31,7 @@ fn alone(image: &Image, me: BrokerId) -> impl Iterator<Item = PartitionId> + '_ 
 fn is_alone(image: &Image, id: PartitionId) -> bool {
     image
         .partition(id)
-        .is_some_and(|it| it.in_sync.len() == 1 && 1 < it.replicas.len())
+        .is_some_and(|it| it.isr.len() == 1 && 1 < it.replicas.len())
 }
 
 fn leaderless(image: &Image, me: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {

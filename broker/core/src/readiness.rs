@@ -25,7 +25,7 @@ impl OutOfSync {
     pub fn of(image: &Image, broker: BrokerId) -> Option<OutOfSync> {
         let mut found = OutOfSync::default();
         // Both come in order, so that nothing is looked up while all is well.
-        let mut in_sync = image.lookup().in_sync_on(broker).peekable();
+        let mut in_sync = image.lookup().with_isr_member(broker).peekable();
         for id in image.lookup().assigned_to(broker) {
             while in_sync.next_if(|other| *other < id).is_some() {}
             if in_sync.peek() != Some(&id) {
@@ -39,7 +39,7 @@ impl OutOfSync {
         let (Some(topic), Some(partition)) = (image.topics.get(&id.topic), image.partition(id)) else {
             return;
         };
-        if partition.adding.contains(&broker) {
+        if partition.adding_replicas.contains(&broker) {
             return;
         }
         self.count += 1;
@@ -82,7 +82,7 @@ mod tests {
         let mut image = with_orders(cluster(4), &[&[1, 2, 3][..]; 6]);
         assert_eq!([1, 3, 4].map(|broker| told(&image, broker)), [None, None, None]);
         for index in [0, 2, 3, 5] {
-            image = changed(&image, index, |change| change.in_sync = Some(brokers(&[1, 2])));
+            image = changed(&image, index, |change| change.isr = Some(brokers(&[1, 2])));
         }
         assert_eq!(
             told(&image, 3).as_deref(),
@@ -95,8 +95,8 @@ mod tests {
     fn a_partition_without_a_leader_holds_back_its_replicas_and_says_so() {
         let image = changed(&with_orders(cluster(2), &[&[1, 2]]), 0, |change| {
             change.leader = Some(LeaderChange::Nobody);
-            change.in_sync = Some(Vec::new());
-            change.eligible = Some(brokers(&[1]));
+            change.isr = Some(Vec::new());
+            change.elr = Some(brokers(&[1]));
         });
         assert!(told(&image, 2).is_some_and(|why| why.contains("1 without a leader")));
     }
@@ -104,8 +104,8 @@ mod tests {
     #[test]
     fn nobody_counts_on_a_replica_that_is_being_added() {
         let image = changed(&with_orders(cluster(3), &[&[1, 2, 3]]), 0, |change| {
-            change.in_sync = Some(brokers(&[1, 2]));
-            change.adding = Some(brokers(&[3]));
+            change.isr = Some(brokers(&[1, 2]));
+            change.adding_replicas = Some(brokers(&[3]));
         });
         assert_eq!(told(&image, 3), None);
     }

@@ -74,11 +74,11 @@ pub fn partition_state(leader: Option<i32>, replicas: &[i32]) -> Partition {
     Partition {
         replicas: brokers(replicas),
         directories: vec![DirectoryId::UNASSIGNED; replicas.len()],
-        in_sync: brokers(replicas),
-        eligible: Vec::new(),
+        isr: brokers(replicas),
+        elr: Vec::new(),
         last_known_leader: None,
-        adding: Vec::new(),
-        removing: Vec::new(),
+        adding_replicas: Vec::new(),
+        removing_replicas: Vec::new(),
         leader: leader.map(BrokerId),
         recovery: LeaderRecovery::Recovered,
         leader_epoch: LeaderEpoch(0),
@@ -162,7 +162,7 @@ pub fn with_orders(mut image: Image, partitions: &[&[i32]]) -> Image {
 /// The same image after a change of one partition of `orders`.
 pub fn changed(image: &Image, index: i32, change: impl FnOnce(&mut PartitionChanged)) -> Image {
     let mut image = image.clone();
-    let mut record = PartitionChanged::of(partition(index));
+    let mut record = PartitionChanged::new(partition(index));
     change(&mut record);
     replay(&mut image, [Record::PartitionChanged(record)]);
     image

@@ -44,7 +44,7 @@ impl Throttle {
         self.listed.clear();
         for (resource, values) in &image.configs {
             if let (ConfigResource::Topic(name), Some(list)) = (resource, values.get(keys.replicas))
-                && let Some(topic) = image.topic_named(name)
+                && let Some(topic) = image.topic_by_name(name)
             {
                 self.listed.insert(topic.id, listed(list, me));
             }
@@ -69,7 +69,7 @@ impl Throttle {
                 .is_none_or(|listed| listed.contains(&partition.index))
         }) && image
             .partition(partition)
-            .is_some_and(|state| !state.in_sync.contains(&follower))
+            .is_some_and(|state| !state.isr.contains(&follower))
     }
 
     /// Whether a copy that it covers, and that has come so far, must wait while `promised` bytes are about to be taken. One that

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use ids::{BrokerEpoch, BrokerId, Moment};
 use metadata::image::Image;
-use metadata::testimony::{Doubt, Sign, Testimony};
+use metadata::testimony::{FailureKind, Suspicion, WitnessReport};
 
 /// So many brokers are watched on either side, by number and round the ends: a cluster of five knows itself whole.
 const NEIGHBOURS: usize = 2;
@@ -34,7 +34,7 @@ pub enum Event {
     /// It answered, whatever it said.
     Answered(Neighbour),
     /// It did not.
-    Unanswered(Neighbour, Sign),
+    Unanswered(Neighbour, FailureKind),
     /// Time has passed.
     Tick,
 }
@@ -47,7 +47,7 @@ pub enum Effect {
     /// Heartbeats say this from now on.
     Testify {
         /// All that there is to say.
-        testimony: Vec<Testimony>,
+        testimony: Vec<WitnessReport>,
         /// The next one is to go at once.
         is_urgent: bool,
     },
@@ -65,7 +65,7 @@ pub struct Witness {
     stepped_at: Moment,
     ask_at: Moment,
     tell_at: Moment,
-    told: Vec<Testimony>,
+    told: Vec<WitnessReport>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -144,7 +144,7 @@ impl Witness {
             }
             Event::Unanswered(neighbour, sign) => {
                 if let Some(watched) = self.watched.get_mut(&neighbour) {
-                    (watched.is_asked, watched.is_port_closed) = (false, sign == Sign::ClosedPort);
+                    (watched.is_asked, watched.is_port_closed) = (false, sign == FailureKind::ClosedPort);
                 }
             }
             Event::Tick if self.ask_at <= now => effects = self.ask(now),
@@ -169,9 +169,9 @@ impl Witness {
     /// last, and adds no time of its own.
     fn testify(&mut self, now: Moment) -> Option<Effect> {
         let testimony = self.testimony();
-        let signs = |all: &[Testimony]| -> Vec<(BrokerId, Sign)> {
+        let signs = |all: &[WitnessReport]| -> Vec<(BrokerId, FailureKind)> {
             all.iter()
-                .filter_map(|it| Some((it.broker, it.doubt?.sign)))
+                .filter_map(|it| Some((it.broker, it.suspicion?.kind)))
                 .collect()
         };
         let is_due = self.is_in_a_hurry(&testimony) && self.tell_at <= now;
@@ -185,34 +185,34 @@ impl Witness {
         Some(Effect::Testify { testimony, is_urgent })
     }
 
-    fn testimony(&self) -> Vec<Testimony> {
+    fn testimony(&self) -> Vec<WitnessReport> {
         let doubt = |watched: &Watched| {
             let lasts = self.awake - watched.unanswered_since?;
             match watched.is_port_closed {
-                true => Some(Doubt {
-                    sign: Sign::ClosedPort,
-                    lasts,
+                true => Some(Suspicion {
+                    kind: FailureKind::ClosedPort,
+                    duration: lasts,
                 }),
-                false => (lasts >= DOUBT_AFTER).then_some(Doubt {
-                    sign: Sign::Silence,
-                    lasts,
+                false => (lasts >= DOUBT_AFTER).then_some(Suspicion {
+                    kind: FailureKind::Unresponsive,
+                    duration: lasts,
                 }),
             }
         };
         let known = self.watched.iter().filter(|(_, watched)| watched.has_answered);
         known
-            .map(|(&(broker, epoch), watched)| Testimony {
+            .map(|(&(broker, epoch), watched)| WitnessReport {
                 broker,
                 epoch,
-                doubt: doubt(watched),
+                suspicion: doubt(watched),
             })
             .collect()
     }
 
-    fn is_in_a_hurry(&self, testimony: &[Testimony]) -> bool {
+    fn is_in_a_hurry(&self, testimony: &[WitnessReport]) -> bool {
         testimony
             .iter()
-            .filter_map(|it| it.doubt)
-            .any(|doubt| doubt.lasts < self.hurry_max)
+            .filter_map(|it| it.suspicion)
+            .any(|doubt| doubt.duration < self.hurry_max)
     }
 }

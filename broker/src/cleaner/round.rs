@@ -44,7 +44,7 @@ pub(super) fn clean(
     let hosted = &due.hosted;
     let limits = CleanerLimits {
         keys: KeyRoom {
-            size_bytes: settings.keys_bytes,
+            size_bytes: settings.dedupe_buffer_bytes,
             load_percent: settings.load_percent,
         },
         buffer_bytes: settings.buffer_bytes,

@@ -133,7 +133,7 @@ pub async fn serve(
 ) -> io::Result<Ended> {
     let Wire { socket, inbox, desk } = wire;
     let limits = &node.settings.limits;
-    let (idle, room) = (limits.idle, Arc::clone(&node.room));
+    let (idle, room) = (limits.idle_timeout, Arc::clone(&node.room));
     let frame_bytes_max = room.request_bytes_max.min(limits.request_bytes_max as usize);
     if let Some(size) = room.socket_bytes {
         let buffers = SockRef::from(socket.tcp());
@@ -291,7 +291,7 @@ impl Connection {
     /// What counts what a request takes. Without any quota in the cluster this is all that is done for them.
     fn meter(&mut self, header: &RequestHeader) -> Meter {
         let published = self.node.published.load();
-        if published.image.access.quotas.is_empty() || quotas::is_free(header.api_key) {
+        if published.image.security.quotas.is_empty() || quotas::is_free(header.api_key) {
             return Meter::default();
         }
         let (peer, client_id) = (self.client.session.peer(), header.client_id.as_deref());
@@ -399,7 +399,7 @@ impl Connection {
     async fn send(&mut self, id: RequestId, parts: &[Part]) -> io::Result<()> {
         let holds_room = self.answer_room.is_some() || self.inbox.has_room() || !self.arrived.is_empty();
         let room = holds_room.then_some(&*self.node.room);
-        let idle = self.node.settings.limits.idle;
+        let idle = self.node.settings.limits.idle_timeout;
         let started = self.stages.iter().find(|(started, ..)| *started == id);
         let meter = started
             .map(|(.., meter)| meter)

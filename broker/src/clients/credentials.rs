@@ -15,7 +15,7 @@ struct OfTheCluster(Arc<Node>);
 impl Credentials for OfTheCluster {
     fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         let published = self.0.published.load();
-        published.image.access.scram.get(user, mechanism).cloned()
+        published.image.security.scram.get(user, mechanism).cloned()
     }
 }
 

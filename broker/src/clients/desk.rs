@@ -81,7 +81,7 @@ impl Desk {
         mut socket: Socket,
         host: IpAddr,
     ) -> io::Result<Option<Arrival>> {
-        let frame_bytes_max = self.server.settings().token_bytes_max as usize;
+        let frame_bytes_max = self.server.settings().receive_bytes_max as usize;
         let frame_bytes_max = frame_bytes_max.min(node.room.request_bytes_max);
         let mut inbox = Inbox::of_requests(frame_bytes_max, Arc::clone(&node.room));
         let client = nobody(&self.listener, host);

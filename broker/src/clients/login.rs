@@ -106,7 +106,7 @@ impl<'a> Talk<'a> {
                 Ok(answered) => answered,
                 Err(farewell) => return Ok(Err(self.explained(farewell))),
             };
-            let idle = guest.node.settings.limits.idle;
+            let idle = guest.node.settings.limits.idle_timeout;
             outbox::send(guest.socket, &answer, idle, None).await?;
             if let Some(session) = session {
                 return Ok(Ok(session));
@@ -119,7 +119,7 @@ impl<'a> Talk<'a> {
         loop {
             match guest.inbox.take_frame() {
                 // Whoever is in may send long requests, but no long tokens.
-                Ok(Some(frame)) if (self.server.settings().token_bytes_max as usize) < frame.len() => {
+                Ok(Some(frame)) if (self.server.settings().receive_bytes_max as usize) < frame.len() => {
                     return Ok(Err(no_client(format!(
                         "it sends a token of {} bytes",
                         frame.len()
@@ -168,7 +168,7 @@ impl<'a> Talk<'a> {
             }
             ApiKey::SaslHandshake => {
                 let asked = SaslHandshakeRequest::decode(version, &mut body).map_err(unreadable)?;
-                let mechanism = SaslMechanism::named(&asked.mechanism);
+                let mechanism = SaslMechanism::from_name(&asked.mechanism);
                 let heard = Heard::Handshake {
                     mechanism: mechanism
                         .filter(|mechanism| self.server.settings().mechanisms.contains(mechanism)),
@@ -285,7 +285,7 @@ impl<'a> Talk<'a> {
             sasl::Answer::LoggedIn(last, LoggedIn { principal, ends }) => {
                 self.expect_same(header, &principal)?;
                 let token = ends.map(|ends| until(ends.0, clock.wall().0));
-                let configured = self.server.settings().sessions.get(&mechanism);
+                let configured = self.server.settings().session_lifetimes.get(&mechanism);
                 let lasts = lifetime(token, configured.copied());
                 let standing = Standing {
                     mechanism,

@@ -10,7 +10,7 @@ use broker_core::follow::{Effect, Event, Fault, Follower, Lineage, Piece, Place,
 use broker_core::lanes;
 use ids::{ControllerId, MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
 use metadata::record::Record;
 use millrace_proto::v1;
@@ -191,7 +191,7 @@ impl Following {
             });
         }
         let has_other_topics = !before.topics.ptr_eq(&after.topics);
-        past_of(&self.node).goes_on(after.dump_header(), has_other_topics);
+        past_of(&self.node).goes_on(after.snapshot_header(), has_other_topics);
         // Lanes first: whoever sees this image and sends a lane something finds the lane ahead of it.
         self.node.publish(Arc::clone(after));
     }
@@ -250,7 +250,7 @@ fn translated(node: &Node, stream: StreamId, event: v1::follow_event::Event) -> 
             })
         }
         Said::Snapshot(piece) => {
-            let header = DumpHeader {
+            let header = SnapshotHeader {
                 next_offset: MetadataOffset(piece.next_offset),
                 last_term: Term(piece.last_term),
             };

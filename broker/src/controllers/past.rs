@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use host::{Disk, replace_file};
 use ids::properties::{parse_properties, render_property};
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use millrace_proto::v1::Followed;
 use parking_lot::Mutex;
 use tracing::debug;
@@ -93,7 +93,7 @@ impl Past {
     }
 
     /// Metadata up to there was published.
-    pub fn goes_on(self: &Arc<Self>, to: DumpHeader, has_other_topics: bool) {
+    pub fn goes_on(self: &Arc<Self>, to: SnapshotHeader, has_other_topics: bool) {
         {
             let mut held = self.held.lock();
             held.followed.end = to.next_offset.0;
@@ -174,8 +174,8 @@ mod tests {
         Past::read(Arc::new(OsDisk), dirs)
     }
 
-    fn up_to(next_offset: i64) -> DumpHeader {
-        DumpHeader {
+    fn up_to(next_offset: i64) -> SnapshotHeader {
+        SnapshotHeader {
             next_offset: MetadataOffset(next_offset),
             last_term: Term(3),
         }

@@ -12,9 +12,9 @@ use broker_core::lifecycle::{
 };
 use broker_core::log_reports;
 use ids::{BrokerEpoch, ControllerId, DirectoryId, IncarnationId, MetadataOffset};
-use metadata::feature::Need;
+use metadata::feature::RequiredLevel;
 use metadata::image::Image;
-use metadata::testimony::Testimony;
+use metadata::testimony::WitnessReport;
 use millrace_proto::v1::session_client::SessionClient;
 use millrace_proto::v1::{self, RefusalKind, broker_says::Says, controller_says};
 use tokio::sync::mpsc::{Sender, UnboundedReceiver, UnboundedSender, channel, unbounded_channel};
@@ -71,7 +71,7 @@ pub struct Session {
     is_orphaned: bool,
     /// The newest image that every lane has applied.
     applied: Arc<Image>,
-    testimony: Vec<Testimony>,
+    testimony: Vec<WitnessReport>,
 }
 
 impl Session {
@@ -166,7 +166,10 @@ impl Session {
         let before = std::mem::replace(&mut self.applied, Arc::clone(&image));
         let cordoned = node.cordoned_untold(&image);
         let has_other_cordon = cordoned != node.cordoned_untold(&before);
-        let is_idle = !cordoned.is_empty() && !Need::OF_SINGLE_CORDONS.iter().all(|need| need.is_met(&image));
+        let is_idle = !cordoned.is_empty()
+            && !RequiredLevel::FOR_DIRECTORY_CORDONS
+                .iter()
+                .all(|need| need.is_met(&image));
         if is_idle && before.features != image.features {
             warn!(
                 "cordoned.log.dirs keeps no replica away until the levels are finalised: `millrace features upgrade`"

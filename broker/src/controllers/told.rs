@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ids::{ControllerId, DirectoryId, MetadataOffset};
-use metadata::testimony::Testimony;
+use metadata::testimony::WitnessReport;
 
 /// What the node tells its session.
 #[derive(Clone, Debug)]
@@ -21,7 +21,7 @@ pub enum Told {
     /// What heartbeats are to say of other brokers.
     Testimony {
         /// All of it.
-        testimony: Vec<Testimony>,
+        testimony: Vec<WitnessReport>,
         /// The next one is to go at once.
         is_urgent: bool,
     },

@@ -94,7 +94,7 @@ impl Coordinators {
             }
         }
         let partitions = image
-            .topic_named(kind.topic())
+            .topic_by_name(kind.topic())
             .into_iter()
             .flat_map(|topic| topic.partitions.values());
         // The image gives it more than it has taken up yet.

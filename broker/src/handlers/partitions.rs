@@ -39,7 +39,7 @@ pub fn offline_replicas(image: &Image, listener: &str, partition: &Partition) ->
             let Some(broker) = image.brokers.get(replica) else {
                 return true;
             };
-            broker.fenced || broker.endpoint(listener).is_none() || !broker.has_online(*directory)
+            broker.fenced || broker.endpoint(listener).is_none() || !broker.is_directory_online(*directory)
         })
         .map(|(replica, _)| replica.0)
         .collect()

@@ -3,7 +3,7 @@
 //! Must not: know an API, or what its refusal looks like.
 
 use ids::BrokerId;
-use metadata::access::{Asker, Authorizer, CLUSTER_NAME, Operation, ResourceType};
+use metadata::access::{AuthContext, Authorizer, CLUSTER_NAME, Operation, ResourceType};
 use metadata::config::{NodeId, Role};
 use observe::Denied;
 
@@ -39,8 +39,8 @@ impl Call {
     /// As [`Self::may`], where nothing is refused: something is left out of an answer, or another right would do.
     pub fn might(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.allows(|authorizer, asker| {
-            let acls = &self.image.access.acls;
-            let ruling = authorizer.rule(acls, asker, operation, resource_type, name);
+            let acls = &self.image.security.acls;
+            let ruling = authorizer.authorize(acls, asker, operation, resource_type, name);
             ruling.is_allowed()
         })
     }
@@ -59,8 +59,8 @@ impl Call {
     pub fn may_write_idempotently(&self) -> bool {
         let writes_somewhere = || {
             self.allows(|authorizer, asker| {
-                let acls = &self.image.access.acls;
-                authorizer.allows_some(acls, asker, Operation::Write, ResourceType::Topic)
+                let acls = &self.image.security.acls;
+                authorizer.authorize_by_resource_type(acls, asker, Operation::Write, ResourceType::Topic)
             })
         };
         let may = self.might_on_cluster(Operation::IdempotentWrite) || writes_somewhere();
@@ -98,10 +98,10 @@ impl Call {
     }
 
     /// Without an authorizer everybody may do everything, and nothing is spent on it.
-    fn allows(&self, decide: impl FnOnce(&Authorizer, Asker<'_>) -> bool) -> bool {
+    fn allows(&self, decide: impl FnOnce(&Authorizer, AuthContext<'_>) -> bool) -> bool {
         let authorizer = self.node.settings.authorizer.as_ref();
         authorizer.is_none_or(|authorizer| {
-            let asker = Asker {
+            let asker = AuthContext {
                 principal: &self.peer.principal,
                 host: self.client_host,
             };

@@ -52,7 +52,8 @@ impl Replicas {
                 self.under_replicated += usize::from(led.is_under_replicated);
                 self.under_min += usize::from(led.is_under_min);
                 self.at_min += usize::from(led.is_at_min);
-                self.reassigning += usize::from(!state.adding.is_empty() || !state.removing.is_empty());
+                self.reassigning +=
+                    usize::from(!state.adding_replicas.is_empty() || !state.removing_replicas.is_empty());
             }
         }
     }

@@ -58,9 +58,9 @@ impl Led {
     /// Of a partition that this broker leads.
     pub fn of(assignment: &Assignment) -> Led {
         let (state, min) = (&assignment.state, assignment.min_in_sync.0);
-        let (replicas, in_sync) = (state.replicas.len(), state.in_sync.len());
+        let (replicas, in_sync) = (state.replicas.len(), state.isr.len());
         Led {
-            is_under_replicated: in_sync < replicas.saturating_sub(state.adding.len()),
+            is_under_replicated: in_sync < replicas.saturating_sub(state.adding_replicas.len()),
             is_under_min: in_sync < min,
             is_at_min: in_sync == min,
             replicas,

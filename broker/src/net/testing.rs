@@ -22,10 +22,10 @@ pub async fn both_ends(version: TlsVersion) -> (Sealed, Sealed) {
         client_auth: ClientAuth::None,
         versions: vec![version],
         cipher_suites: Vec::new(),
-        checks_host_name: true,
+        verify_hostname: true,
         principal_mapping_rules: "DEFAULT".to_owned(),
-        allows_other_subject: false,
-        allows_other_names: false,
+        allow_dn_changes: false,
+        allow_san_changes: false,
     });
     let tls = tls.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use metadata::config::{Value, broker_value, connections_by_address, listener_value};
+use metadata::config::{Value, broker_value, listener_value, parse_per_ip_limits};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 
@@ -26,7 +26,7 @@ impl Node {
         let (own, cluster) = self.given(image);
         let value = |key| broker_value(key, &self.config, &own, &cluster);
         let overrides = value("max.connections.per.ip.overrides").text();
-        let overrides = connections_by_address(&overrides.unwrap_or_default()).unwrap_or_default();
+        let overrides = parse_per_ip_limits(&overrides.unwrap_or_default()).unwrap_or_default();
         let of_address = overrides.get(&host.to_canonical()).copied();
         Limits {
             all: count(&value("max.connections")),

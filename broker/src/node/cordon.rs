@@ -1,9 +1,9 @@
 //! Which log directories of this broker get no new replicas (R3.83).
 
 use ids::DirectoryId;
-use metadata::config::cordoned_among;
+use metadata::config::cordoned_indexes;
 use metadata::image::Image;
-use metadata::moves::CORDONED;
+use metadata::moves::CORDONED_LOG_DIRS;
 use metadata::record::ConfigResource;
 
 use super::Node;
@@ -13,10 +13,10 @@ impl Node {
     /// By its override in an image, else by its file. A name that is not among `log.dirs` any more cordons nothing.
     pub fn cordoned(&self, image: &Image) -> Vec<DirIndex> {
         let given = image
-            .config(&ConfigResource::Broker(self.id), CORDONED)
-            .or(self.config.given_text(CORDONED));
+            .config(&ConfigResource::Broker(self.id), CORDONED_LOG_DIRS)
+            .or(self.config.raw_value(CORDONED_LOG_DIRS));
         let names = given.unwrap_or_default().split(',');
-        let places = names.filter_map(|name| cordoned_among(name, &self.settings.log_dirs).ok());
+        let places = names.filter_map(|name| cordoned_indexes(name, &self.settings.log_dirs).ok());
         let mut dirs: Vec<DirIndex> = places.flatten().map(DirIndex).collect();
         dirs.sort_unstable();
         dirs.dedup();
@@ -28,7 +28,7 @@ impl Node {
         let dirs = self
             .cordoned(image)
             .into_iter()
-            .filter(|_| !image.is_cordoned_at_run_time(self.id));
+            .filter(|_| !image.is_cordoned_dynamically(self.id));
         dirs.map(|dir| self.dirs.id(dir)).collect()
     }
 }

@@ -164,7 +164,7 @@ impl Node {
         };
         let producer_ids = ProducerIdShelf::new(Arc::clone(&parts.controllers), Arc::clone(&parts.clock));
         let sessions_max = usize::try_from(parts.settings.limits.fetch_sessions_max).unwrap_or(usize::MAX);
-        let room = Room::new(parts.settings.limits.held_bytes_max, host::memory_granted());
+        let room = Room::new(parts.settings.limits.queued_bytes_max, host::memory_granted());
         let windows = Windows {
             count: parts.settings.limits.quota_windows,
             size: parts.settings.limits.quota_window,
@@ -237,7 +237,7 @@ impl Node {
         let next_offset = image.next_offset;
         let cluster_id = Arc::clone(self.cluster_id.get_or_init(|| "".into()));
         let before = self.published.load();
-        let rules = match before.image.access.acls == image.access.acls {
+        let rules = match before.image.security.acls == image.security.acls {
             true => before.rules,
             false => next_offset,
         };

@@ -41,11 +41,11 @@ impl Quotas {
     /// # Errors
     /// How long it is kept waiting before it is closed.
     pub fn admits(&self, image: &Image, host: IpAddr) -> Result<(), Duration> {
-        if image.access.quotas.is_empty() {
+        if image.security.quotas.is_empty() {
             return Ok(());
         }
         let host = host.to_canonical().to_string();
-        let Some((_, rate)) = image.access.quotas.for_address(&host) else {
+        let Some((_, rate)) = image.security.quotas.for_address(&host) else {
             return Ok(());
         };
         let payer = QuotaEntity::Ip(EntityName::Named(host));

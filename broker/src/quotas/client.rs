@@ -54,7 +54,7 @@ impl ClientQuotas {
 
     fn look_up(&mut self, quotas: &Arc<Quotas>, image: &Image, user: &str, client_id: &str) {
         let terms = KEYS.map(|key| {
-            let (entity, rate) = image.access.quotas.for_client(key, user, client_id)?;
+            let (entity, rate) = image.security.quotas.for_client(key, user, client_id)?;
             Some((with_names(&entity, user, client_id), rate))
         });
         // Who has waited for his turn keeps it while nothing changes for him.

@@ -37,7 +37,7 @@ fn world(quotas: &[(QuotaEntity, QuotaKey, f64)]) -> World {
 
 impl World {
     fn set(&mut self, entity: QuotaEntity, key: QuotaKey, rate: f64) {
-        self.image.access.quotas.set(entity, key, Rate::new(rate));
+        self.image.security.quotas.set(entity, key, Rate::new(rate));
         self.image.next_offset = MetadataOffset(self.image.next_offset.0 + 1);
     }
 
@@ -112,7 +112,7 @@ fn a_quota_that_changes_or_goes_holds_for_open_connections() {
     assert_eq!(world.produces(&mut connection, "alice", "a", 1000), 10);
     world
         .image
-        .access
+        .security
         .quotas
         .set(alice, QuotaKey::ProducerByteRate, None);
     world.image.next_offset = MetadataOffset(99);

@@ -184,7 +184,7 @@ impl Leader {
         let link = self.link_for(&plan);
         let address = self.address();
         let node = Arc::clone(&self.node);
-        let patience = node.settings.replica_fetch.answer_timeout;
+        let patience = node.settings.replica_fetch.socket_timeout;
         let Plan { request, fetches } = plan;
         self.fetches.push(Box::pin(async move {
             let result = async {
@@ -427,7 +427,7 @@ impl Leader {
         let question = request::list_offsets(self.node.id, name, leader_epoch, timestamp);
         let (link, address) = (self.links.pop(), self.address());
         let node = Arc::clone(&self.node);
-        let patience = node.settings.replica_fetch.answer_timeout;
+        let patience = node.settings.replica_fetch.socket_timeout;
         self.at_work.push(Box::pin(async move {
             let result = async {
                 let mut link = usable(link, address, &node).await?;

@@ -197,7 +197,7 @@ mod tests {
 
     use host::{SimClock, WallMs};
     use metadata::access::{ScramCredential, ScramMechanism};
-    use metadata::config::{LoginSettings, LoginWith, SaslMechanism, SaslSettings, Secret};
+    use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
     use sasl::{Answer, Credentials, Fetch, Server};
     use tokio::net::{TcpListener, TcpStream};
     use wire::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
@@ -219,9 +219,9 @@ mod tests {
 
     /// This broker, which logs in as itself.
     fn nodes(password: &str) -> Nodes {
-        let login = LoginSettings {
+        let login = SaslClientSettings {
             mechanism: SaslMechanism::Plain,
-            with: LoginWith::Password {
+            credentials: SaslCredentials::Password {
                 user: "broker".into(),
                 password: Secret::new(password),
             },
@@ -255,13 +255,13 @@ mod tests {
 
     /// Another broker, at which a login lasts for so long.
     async fn another(stream: TcpStream, session_lifetime_ms: i64) {
-        let settings = SaslSettings {
+        let settings = SaslServerSettings {
             prefix: String::new(),
             mechanisms: vec![SaslMechanism::Plain],
             plain_users: BTreeMap::from([("broker".to_owned(), Secret::new("right"))]),
-            tokens: None,
-            sessions: BTreeMap::new(),
-            token_bytes_max: 1000,
+            oauth: None,
+            session_lifetimes: BTreeMap::new(),
+            receive_bytes_max: 1000,
             failure_delay: Duration::ZERO,
         };
         let server = Server::open(&settings, Arc::new(Nobody), &fetch()).unwrap();

@@ -11,7 +11,7 @@ use broker_core::witness::{Effect, Event, Neighbour, Witness};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use metadata::image::Image;
-use metadata::testimony::{Sign, Testimony};
+use metadata::testimony::{FailureKind, WitnessReport};
 use wire::ApiVersion;
 use wire::messages::ApiVersionsRequest;
 
@@ -23,7 +23,7 @@ use crate::pause;
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Watches until the node stops. `testify` gets what heartbeats are to say, and whether that is urgent.
-pub async fn run(node: Arc<Node>, testify: impl Fn(Vec<Testimony>, bool)) {
+pub async fn run(node: Arc<Node>, testify: impl Fn(Vec<WitnessReport>, bool)) {
     let mut witness = Witness::new(node.id, node.settings.session_timeout, node.now());
     let mut links: BTreeMap<Neighbour, Link> = BTreeMap::new();
     let mut asked = FuturesUnordered::new();
@@ -80,8 +80,8 @@ async fn ask(
             | ErrorKind::ConnectionReset
             | ErrorKind::BrokenPipe
             | ErrorKind::UnexpectedEof,
-        ) => Event::Unanswered(neighbour, Sign::ClosedPort),
-        Err(_) => Event::Unanswered(neighbour, Sign::Silence),
+        ) => Event::Unanswered(neighbour, FailureKind::ClosedPort),
+        Err(_) => Event::Unanswered(neighbour, FailureKind::Unresponsive),
     };
     (neighbour, answered.ok(), event)
 }

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use metadata::access::Authorizer;
-use metadata::config::{BrokerSettings, LoginSettings, TlsSettings};
+use metadata::config::{BrokerSettings, SaslClientSettings, TlsSettings};
 use metadata::principal::Principal;
 use net::Nodes;
 use observe::Metrics;
@@ -21,10 +21,10 @@ pub fn expect_named_brokers(settings: &BrokerSettings) {
         .listeners
         .iter()
         .any(|listener| between_brokers(&listener.bind.name) && listener.tls.is_some());
-    let is_named = shows_certificates || settings.login_to_brokers.is_some();
+    let is_named = shows_certificates || settings.inter_broker_sasl.is_some();
     let nobody = Principal::anonymous();
     let is_shut_out = |authorizer: &Authorizer| {
-        !authorizer.allows_what_no_rule_names && !authorizer.super_users.contains(&nobody)
+        !authorizer.allow_if_no_acl_found && !authorizer.super_users.contains(&nobody)
     };
     if !is_named && settings.authorizer.as_ref().is_some_and(is_shut_out) {
         warn!(
@@ -56,7 +56,7 @@ impl Protection {
     /// A line for each mistake.
     pub fn open(settings: &BrokerSettings, fetch: &Fetch) -> Result<Protection, Vec<String>> {
         let (mut protection, mut wrong) = (Protection::default(), Vec::new());
-        let nodes = |tls, login: &Option<LoginSettings>| match (tls, login) {
+        let nodes = |tls, login: &Option<SaslClientSettings>| match (tls, login) {
             (None, None) => None,
             (tls, None) => Some(Nodes::new(tls, &settings.super_users)),
             (tls, Some(login)) => Some(Nodes::new(tls, &settings.super_users).with_login(login, fetch)),
@@ -65,11 +65,11 @@ impl Protection {
             let tls = protection.tls(listener.tls.as_ref(), &mut wrong);
             protection.listeners.push(tls.clone());
             if listener.bind.name == settings.inter_broker_listener {
-                protection.brokers = nodes(tls, &settings.login_to_brokers);
+                protection.brokers = nodes(tls, &settings.inter_broker_sasl);
             }
         }
-        let tls = protection.tls(settings.tls_to_controllers.as_ref(), &mut wrong);
-        protection.controllers = nodes(tls, &settings.login_to_controllers);
+        let tls = protection.tls(settings.controller_tls.as_ref(), &mut wrong);
+        protection.controllers = nodes(tls, &settings.controller_sasl);
         match wrong.is_empty() {
             true => Ok(protection),
             false => Err(wrong),

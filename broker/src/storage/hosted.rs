@@ -12,7 +12,7 @@ use arc_swap::ArcSwap;
 use broker_core::fetch::Followers;
 use broker_core::replica::{Assignment, Replica, Serving, View};
 use ids::{BrokerId, LeaderEpoch, PartitionId};
-use metadata::image::{LogReach, LogReport, Partition};
+use metadata::image::{LogEndPosition, LogReport, Partition};
 use parking_lot::{Mutex, RwLock};
 use partition_log::{ReadView, TopicPartition};
 
@@ -70,9 +70,9 @@ impl Hosted {
         };
         LogReport {
             leader_epoch: view.leader_epoch,
-            reach: LogReach {
+            log_end: LogEndPosition {
                 last_epoch,
-                end: bounds.log_end.0,
+                end_offset: bounds.log_end.0,
             },
             committed_end,
         }

@@ -158,7 +158,7 @@ impl Owned {
 
     /// What was published last is the set before the change.
     fn count_change(&self, shared: &Shared, members: usize) {
-        let before = self.hosted.seen.load().assignment.state.in_sync.len();
+        let before = self.hosted.seen.load().assignment.state.isr.len();
         let counts = &shared.metrics.in_sync;
         match members.cmp(&before) {
             std::cmp::Ordering::Less => counts.shrinks.inc(),

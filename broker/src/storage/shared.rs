@@ -12,7 +12,7 @@ use broker_core::produce::WaiterId;
 use broker_core::replica::{MinInSync, Proposal};
 use host::{Clock, WallMs};
 use ids::{BrokerId, Moment, PartitionId, TopicId};
-use metadata::config::{Layer, Layers, NodeConfig, TopicSettings, broker_value};
+use metadata::config::{ConfigLayer, ConfigLayers, NodeConfig, TopicSettings, broker_value};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 use partition_log::LogConfig;
@@ -96,8 +96,8 @@ impl Shared {
             given(ConfigResource::Broker(self.me)),
             given(ConfigResource::ClusterDefault),
         );
-        let layers = Layers {
-            topic: &topic as &dyn Layer,
+        let layers = ConfigLayers {
+            topic: &topic as &dyn ConfigLayer,
             node_dynamic: &own,
             cluster: &cluster,
             node: &self.config,

@@ -88,11 +88,11 @@ pub(super) fn image(flush_messages: &str) -> Arc<Image> {
     let partition = Partition {
         replicas: vec![BrokerId(1), BrokerId(2)],
         directories: vec![DirectoryId::UNASSIGNED; 2],
-        in_sync: vec![BrokerId(1), BrokerId(2)],
-        eligible: Vec::new(),
+        isr: vec![BrokerId(1), BrokerId(2)],
+        elr: Vec::new(),
         last_known_leader: None,
-        adding: Vec::new(),
-        removing: Vec::new(),
+        adding_replicas: Vec::new(),
+        removing_replicas: Vec::new(),
         leader: Some(BrokerId(2)),
         recovery: LeaderRecovery::Recovered,
         leader_epoch: EPOCH,
@@ -131,7 +131,7 @@ impl Follower {
         let partitions = Arc::new(Partitions::default());
         let shared = Arc::new(Shared {
             me: BrokerId(1),
-            config: Arc::new(NodeConfig::bare(Role::Broker, NodeId(1))),
+            config: Arc::new(NodeConfig::with_defaults(Role::Broker, NodeId(1))),
             clock: Arc::new(SimClock::new(WallMs(1_000_000))),
             dirs: Arc::clone(&dirs),
             partitions: Arc::clone(&partitions),

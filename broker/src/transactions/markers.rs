@@ -95,7 +95,7 @@ pub async fn write_here(
 }
 
 async fn write_one(node: &Node, image: &Image, marker: Marker, (topic, index): &TopicPartition) -> ErrorCode {
-    let place = image.topic_named(topic.as_str()).map(|topic| PartitionId {
+    let place = image.topic_by_name(topic.as_str()).map(|topic| PartitionId {
         topic: topic.id,
         index: PartitionIndex(*index),
     });

@@ -1,7 +1,7 @@
 //! What a decision is, and what it may see. Deciding only reads: twice on one state gives the same.
 
 use ids::{BrokerEpoch, BrokerId, Moment};
-use metadata::access::{Asker, CLUSTER_NAME, Operation, ResourceType};
+use metadata::access::{AuthContext, CLUSTER_NAME, Operation, ResourceType};
 use metadata::image::{Broker, Image};
 use metadata::record::Record;
 
@@ -33,13 +33,13 @@ impl View<'_> {
         let (Some(authorizer), Some(requester)) = (&self.settings.authorizer, self.requester) else {
             return true;
         };
-        let asker = Asker {
+        let asker = AuthContext {
             principal: &requester.principal,
             host: requester.host,
         };
-        let acls = &self.image.access.acls;
+        let acls = &self.image.security.acls;
         authorizer
-            .rule(acls, asker, operation, resource_type, name)
+            .authorize(acls, asker, operation, resource_type, name)
             .is_allowed()
     }
 

@@ -8,7 +8,7 @@ use ids::{
     PartitionIndex, TopicId,
 };
 use metadata::access::Operation;
-use metadata::feature::{Need, shown};
+use metadata::feature::{RequiredLevel, format_level};
 use metadata::image::Image;
 
 /// A partition as people know it: the name of its topic, and its number.
@@ -23,7 +23,7 @@ impl PartitionName {
     pub fn find(&self, image: &Image) -> Result<PartitionId, Refusal> {
         let unknown = || Refusal::UnknownTopic { name: self.0.clone() };
         let (topic, index) = (
-            image.topic_named(&self.0).ok_or_else(unknown)?,
+            image.topic_by_name(&self.0).ok_or_else(unknown)?,
             PartitionIndex(self.1),
         );
         match topic.partitions.contains_key(&index) {
@@ -252,11 +252,11 @@ pub enum Refusal {
     /// A feature is finalised at a level at which not every node knows this.
     #[error(
         "{} need {} at {}, and the cluster runs at {}; `millrace features upgrade --what-if` shows what finalising does",
-        .need.what, .need.feature, shown(.need.feature, .need.level), shown(.need.feature, *.level)
+        .need.description, .need.feature, format_level(.need.feature, .need.level), format_level(.need.feature, *.level)
     )]
     LevelTooLow {
         /// What is wanted, and from which level on it can be had.
-        need: Need,
+        need: RequiredLevel,
         /// The finalised level.
         level: i16,
     },

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use ids::{BrokerId, TopicId};
-use metadata::config::{Layers, TopicSettings};
+use metadata::config::{ConfigLayers, TopicSettings};
 use metadata::feature::{self, ELIGIBLE_LEADER_REPLICAS};
 use metadata::image::{Image, Topic};
 use metadata::record::ConfigResource;
@@ -59,12 +59,12 @@ impl<'a> TopicRules<'a> {
             return *rules;
         }
         let own = self.image.configs.get(&ConfigResource::Topic(topic.name.clone()));
-        let decides = |key: &str| key == feature::MIN_IN_SYNC_REPLICAS || key == UNCLEAN_KEY;
+        let decides = |key: &str| key == feature::MIN_ISR_CONFIG || key == UNCLEAN_KEY;
         let topic_settings = match own {
             Some(own) if own.keys().any(|key| decides(key)) => effective(self.image, self.settings, own),
             _ => self.without_own.clone(),
         };
-        let min_in_sync = usize::try_from(topic_settings.min_in_sync_replicas).unwrap_or(usize::MAX);
+        let min_in_sync = usize::try_from(topic_settings.min_isr).unwrap_or(usize::MAX);
         let rules = ElectionRules {
             min_in_sync,
             unclean: match topic_settings.unclean_election {
@@ -85,7 +85,7 @@ pub fn eligible_replicas_served(image: &Image) -> bool {
 
 fn effective(image: &Image, settings: &Settings, own: &BTreeMap<String, String>) -> TopicSettings {
     let this_node = ConfigResource::Broker(BrokerId(settings.node.node_id().0));
-    TopicSettings::effective(&Layers {
+    TopicSettings::effective(&ConfigLayers {
         topic: own,
         node_dynamic: &image.configs.get(&this_node),
         cluster: &image.configs.get(&ConfigResource::ClusterDefault),

@@ -50,11 +50,11 @@ impl Settings {
             cluster_id,
             session_timeout: config.session_timeout,
             disconnect_grace: config.disconnect_grace,
-            witnessed_silence: config.witnessed_silence,
+            witnessed_silence: config.witness_timeout,
             heartbeat_interval: config.heartbeat_interval,
             idle_interval: config.idle_interval,
-            quorum_lease: config.election.longest,
-            demotion_after: config.election.longest,
+            quorum_lease: config.election.max,
+            demotion_after: config.election.max,
             rebalance_interval: config.rebalance_interval,
             authorizer: config.authorizer.clone(),
             initial_credentials: Vec::new(),
@@ -67,7 +67,7 @@ impl Settings {
 
     /// The `min.insync.replicas` of its file, which eligible leader replicas begin with (R3.37).
     pub(crate) fn min_in_sync_replicas(&self) -> u32 {
-        let minimum = self.node.integer(metadata::feature::MIN_IN_SYNC_REPLICAS);
+        let minimum = self.node.integer(metadata::feature::MIN_ISR_CONFIG);
         u32::try_from(minimum).expect("the catalogue keeps it positive and small")
     }
 }

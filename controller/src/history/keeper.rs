@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use host::{Clock, Disk};
 use metadata::config::HistorySettings;
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
 use millrace_proto::v1::Progress;
 use millrace_proto::v1::follow_event::Event;
@@ -38,7 +38,7 @@ pub(super) struct Keeper {
     /// With when it began.
     open: Option<(Segment, i64)>,
     /// Where the controller stands. After a restart that is behind the end of the file for a moment.
-    at: DumpHeader,
+    at: SnapshotHeader,
     rests_until_ms: Option<i64>,
 }
 
@@ -50,7 +50,7 @@ impl Keeper {
         limits: HistorySettings,
         space: watch::Receiver<Space>,
     ) -> Keeper {
-        let at = Image::default().dump_header();
+        let at = Image::default().snapshot_header();
         let mut keeper = Keeper {
             disk,
             clock,
@@ -67,7 +67,7 @@ impl Keeper {
         keeper
     }
 
-    pub fn applied(&mut self, before: &Image, batch: Option<Bytes>, after: DumpHeader) {
+    pub fn applied(&mut self, before: &Image, batch: Option<Bytes>, after: SnapshotHeader) {
         self.at = after;
         self.attempt(|keeper| {
             let is_due = batch.is_some() && keeper.is_full();
@@ -81,7 +81,7 @@ impl Keeper {
     }
 
     pub fn stands_at(&mut self, image: &Image) {
-        self.at = image.dump_header();
+        self.at = image.snapshot_header();
         self.attempt(|keeper| {
             let segment = keeper.reaching(image, false)?;
             let committed_end = segment.end.0;
@@ -94,7 +94,7 @@ impl Keeper {
         });
     }
 
-    pub fn read(&self) -> Option<(Vec<Events>, DumpHeader)> {
+    pub fn read(&self) -> Option<(Vec<Events>, SnapshotHeader)> {
         self.open.as_ref()?;
         let kept = self.kept().ok()?;
         let readable = kept

@@ -15,7 +15,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use bytes::Bytes;
 use host::{Clock, Disk};
 use metadata::config::HistorySettings;
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
 use tokio::sync::{oneshot, watch};
 
@@ -62,7 +62,7 @@ impl History {
     }
 
     /// A batch was applied; `None` is one that says nothing.
-    pub fn applied(&self, before: Arc<Image>, batch: Option<Bytes>, after: DumpHeader) {
+    pub fn applied(&self, before: Arc<Image>, batch: Option<Bytes>, after: SnapshotHeader) {
         self.hand_in(move |keeper| keeper.applied(&before, batch, after));
     }
 
@@ -72,7 +72,7 @@ impl History {
     }
 
     /// All that is kept, oldest first, and from where on the feed has the rest.
-    pub async fn read(&self) -> Option<(Vec<Events>, DumpHeader)> {
+    pub async fn read(&self) -> Option<(Vec<Events>, SnapshotHeader)> {
         let (answer, answered) = oneshot::channel();
         self.hand_in(move |keeper| drop(answer.send(keeper.read())));
         answered.await.ok()?

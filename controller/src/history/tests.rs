@@ -49,7 +49,7 @@ fn advance(keeper: &mut Keeper, image: &mut Image, count: usize) {
             records: vec![if says { change } else { Record::NoOp }],
         };
         image.apply(&batch, Term(1)).unwrap();
-        keeper.applied(&before, says.then(|| batch.encode()), image.dump_header());
+        keeper.applied(&before, says.then(|| batch.encode()), image.snapshot_header());
     }
 }
 

@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 
 use futures::StreamExt;
 use ids::ControllerId;
-use metadata::feature::Ranges;
-use metadata::finalising::Controllers;
+use metadata::feature::SupportedFeatures;
+use metadata::finalising::ControllerFeatures;
 
 use super::member::Quorum;
 use super::probing::look_for_all;
 
 impl Quorum {
     /// What another controller said last.
-    pub fn release_of(&self, id: ControllerId) -> Option<Ranges> {
+    pub fn release_of(&self, id: ControllerId) -> Option<SupportedFeatures> {
         self.addressing.whereabouts().release_of(id)
     }
 
     /// Of everybody who has a vote or is to get one: as it says now, else as it did last.
-    pub async fn releases(&self) -> Controllers {
+    pub async fn releases(&self) -> ControllerFeatures {
         let me = self.addressing.controller_id();
         let counted = self
             .members()
@@ -26,6 +26,8 @@ impl Quorum {
         let others: BTreeSet<ControllerId> = counted.map(|it| it.id).collect();
         look_for_all(&self.addressing, others.clone()).count().await;
         let others = others.into_iter().map(|id| (id, self.release_of(id)));
-        others.chain([(me, Some(metadata::feature::served()))]).collect()
+        others
+            .chain([(me, Some(metadata::feature::supported_features()))])
+            .collect()
     }
 }

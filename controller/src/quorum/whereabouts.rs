@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use controller_core::voters::seats::{Part, Seat, Seats};
 use ids::ControllerId;
-use metadata::feature::Ranges;
+use metadata::feature::SupportedFeatures;
 
 /// Addresses that were heard of and are remembered. What others say has no end.
 const HEARD_MAX: usize = 256;
@@ -63,7 +63,7 @@ pub struct Whereabouts {
     /// Of whom something was heard that nobody has looked into.
     news: BTreeSet<ControllerId>,
     /// What each ran when it spoke last.
-    releases: BTreeMap<ControllerId, Ranges>,
+    releases: BTreeMap<ControllerId, SupportedFeatures>,
 }
 
 impl Whereabouts {
@@ -110,14 +110,14 @@ impl Whereabouts {
     }
 
     /// A controller says what it runs.
-    pub fn hear_release(&mut self, id: ControllerId, levels: Ranges) {
+    pub fn hear_release(&mut self, id: ControllerId, levels: SupportedFeatures) {
         if self.releases.len() < HEARD_MAX || self.releases.contains_key(&id) {
             self.releases.insert(id, levels);
         }
     }
 
     /// What it said last.
-    pub fn release_of(&self, id: ControllerId) -> Option<Ranges> {
+    pub fn release_of(&self, id: ControllerId) -> Option<SupportedFeatures> {
         self.releases.get(&id).cloned()
     }
 

@@ -147,7 +147,7 @@ fn told(acl: Acl) -> v1::Acl {
 }
 
 fn filter(message: v1::AclFilter) -> Option<AclFilter> {
-    let words = AclFilter::numbered(
+    let words = AclFilter::from_numbers(
         number(message.resource_type),
         number(message.pattern_type),
         number(message.operation),

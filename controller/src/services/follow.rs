@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use controller_core::feed::Give;
 use ids::{MetadataOffset, Term};
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
 use millrace_proto::v1;
 use millrace_proto::v1::follow_event::Event;
@@ -157,7 +157,7 @@ impl Follower {
             let _ = self.events.send(Err(Status::failed_precondition(why))).await;
             return;
         }
-        let mut position = DumpHeader {
+        let mut position = SnapshotHeader {
             next_offset: MetadataOffset(request.next_offset.max(0)),
             last_term: Term(request.last_term),
         };
@@ -172,7 +172,7 @@ impl Follower {
     async fn stream(
         &self,
         cluster_id: String,
-        position: DumpHeader,
+        position: SnapshotHeader,
         observed: Option<&Observed>,
     ) -> Result<(), Gone> {
         // Nothing is told of a cluster that is not founded yet.
@@ -212,7 +212,7 @@ impl Follower {
         }
     }
 
-    fn progress(&self, position: DumpHeader) -> v1::Progress {
+    fn progress(&self, position: SnapshotHeader) -> v1::Progress {
         v1::Progress {
             committed_end: position.next_offset.0,
             term: self.desk.quorum.standing().term.0,
@@ -234,7 +234,7 @@ impl Follower {
     }
 
     /// Sends all that is kept of the past, and says where that ends.
-    async fn send_history(&self) -> Option<DumpHeader> {
+    async fn send_history(&self) -> Option<SnapshotHeader> {
         let (files, end) = self.desk.history.read().await?;
         let events = self.events.clone();
         let sending = tokio::task::spawn_blocking(move || {
@@ -275,7 +275,7 @@ impl Drop for Observed {
 }
 
 /// Notes what an observer was sent.
-fn note(observed: Option<&Observed>, position: DumpHeader) {
+fn note(observed: Option<&Observed>, position: SnapshotHeader) {
     let Some(observed) = observed else {
         return;
     };

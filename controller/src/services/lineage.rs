@@ -2,7 +2,7 @@
 //! word: it would put aside the logs of every topic that is not known here.
 
 use ids::{BrokerId, MetadataOffset, Term};
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use millrace_proto::v1;
 
 use super::desk::Desk;
@@ -68,13 +68,13 @@ async fn difference(desk: &Desk, followed: &v1::Followed) -> Option<String> {
             "they followed its metadata up to {theirs}, and here it ends at {end}"
         ));
     }
-    let position = DumpHeader {
+    let position = SnapshotHeader {
         next_offset: MetadataOffset(followed.end),
         last_term: Term(followed.last_term),
     };
     let differs = 0 < followed.end && desk.published.subscribe(position).lineage_differs();
     differs.then(|| {
-        let DumpHeader {
+        let SnapshotHeader {
             next_offset,
             last_term,
         } = position;

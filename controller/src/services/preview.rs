@@ -15,7 +15,7 @@ impl Admin {
             can_lead: it.can_lead,
             has_everything: it.has_everything,
             last_epoch: it.reach.and_then(|reach| reach.last_epoch).map(|epoch| epoch.0),
-            log_end: it.reach.map(|reach| reach.end),
+            log_end: it.reach.map(|reach| reach.end_offset),
             committed_end: it.committed_end,
         };
         let mut reply = v1::PreviewElectionReply::default();

@@ -63,7 +63,7 @@ async fn register(inbox: &Inbox, at: At) -> Option<BrokerEpoch> {
             port: 9092,
             security: SecurityProtocol::Plaintext,
         }],
-        features: feature::served(),
+        features: feature::supported_features(),
         rack: None,
         directories: vec![DirectoryId(id(1_000 + number))],
         previous_epoch: None,

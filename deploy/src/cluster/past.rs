@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use ids::{MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use metadata::history::Step;
 use metadata::image::Image;
 use metadata::record::Record;
@@ -178,7 +178,7 @@ impl Past {
                 let batch = MetadataBatch::decode(&bytes).map_err(words)?;
                 let is_new = self.image.next_offset <= batch.base_offset;
                 is_new
-                    .then(|| Step::by_batch(&self.image, &batch).map_err(words))
+                    .then(|| Step::from_batch(&self.image, &batch).map_err(words))
                     .transpose()
             }
             Event::Progress(progress) => {
@@ -199,12 +199,12 @@ impl Past {
         if !piece.last {
             return Ok(None);
         }
-        let header = DumpHeader {
+        let header = SnapshotHeader {
             next_offset: MetadataOffset(piece.next_offset),
             last_term: Term(piece.last_term),
         };
-        let image = Image::from_dump(header, std::mem::take(&mut self.pieces.1)).map_err(words)?;
-        Ok(Some(Step::over_a_gap(&self.image, image)))
+        let image = Image::from_snapshot(header, std::mem::take(&mut self.pieces.1)).map_err(words)?;
+        Ok(Some(Step::from_gap(&self.image, image)))
     }
 
     fn failure(&self, why: &str) -> Failure {

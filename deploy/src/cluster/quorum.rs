@@ -1,7 +1,7 @@
 //! The controllers of a cluster, found and asked how they are, for what only they can tell.
 
 use ids::ControllerId;
-use metadata::finalising::Controllers;
+use metadata::finalising::ControllerFeatures;
 use millrace_proto::convert::levels_of_controller;
 use millrace_proto::v1::{StatusReply, VoterStatus};
 
@@ -60,7 +60,7 @@ impl Quorum {
     }
 
     /// What everybody runs who has a vote or is to get one: as it says now, else as it told the active one last.
-    pub fn releases(&self) -> Controllers {
+    pub fn releases(&self) -> ControllerFeatures {
         let (_, best) = &self.members[0];
         let levels = |it: &VoterStatus| match self.members.iter().find(|(_, reply)| reply.id == it.id) {
             Some((_, reply)) => Some(levels_of_controller(&reply.features)),

@@ -1,6 +1,6 @@
 //! Why a partition takes no writes: nobody leads it, or too few of its replicas are in sync; and who is missing.
 
-use metadata::feature::MIN_IN_SYNC_REPLICAS;
+use metadata::feature::MIN_ISR_CONFIG;
 
 use super::Cluster;
 use super::ask::{self, PartitionView};
@@ -15,12 +15,12 @@ pub async fn of(cluster: &mut Cluster, topic: &str, partition: i32) -> Option<St
     let found = topics.iter().find(|found| found.name == topic)?;
     let mut partitions = found.partitions.iter();
     let one = partitions.find(|one| one.partition == partition)?;
-    let configs = ask::topic_configs(cluster.any(), &names, Some(&[MIN_IN_SYNC_REPLICAS])).await;
+    let configs = ask::topic_configs(cluster.any(), &names, Some(&[MIN_ISR_CONFIG])).await;
     let limit = || {
         configs
             .ok()?
             .get(topic)?
-            .get(MIN_IN_SYNC_REPLICAS)?
+            .get(MIN_ISR_CONFIG)?
             .value
             .as_ref()?
             .parse()
@@ -52,7 +52,7 @@ fn said(topic: &str, one: &PartitionView, limit: usize) -> Option<String> {
         (many, _) => format!("bring back one of the brokers {}", numbers(many)),
     };
     Some(format!(
-        "{topic}-{} takes no writes: {} in sync ({}), {MIN_IN_SYNC_REPLICAS} is {limit}; {step}; `millrace status` shows more",
+        "{topic}-{} takes no writes: {} in sync ({}), {MIN_ISR_CONFIG} is {limit}; {step}; `millrace status` shows more",
         one.partition,
         counted(one.in_sync.len(), "replica"),
         numbers(&one.in_sync),

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use ids::{BrokerId, PartitionIndex};
-use metadata::explain::{self, Explanation, Finding, Health, Trail};
-use metadata::feature::level_named;
+use metadata::explain::{self, EventIndex, Explanation, Finding, Health};
+use metadata::feature::parse_level;
 use metadata::image::Image;
 use serde::Serialize;
 
@@ -70,7 +70,7 @@ impl ExplanationView {
                     origin: None,
                 },
             );
-            told.next =
+            told.next_step =
                 Some("start controllers until most of them run; `millrace status` shows which do".to_owned());
             told.health = told.health.max(Health::Degraded);
         }
@@ -80,14 +80,14 @@ impl ExplanationView {
         };
         Self {
             health: match told.health {
-                Health::Well => "well",
+                Health::Healthy => "well",
                 Health::Degraded => "degraded",
                 Health::ReadOnly => "read-only",
                 Health::Down => "down",
             },
             state: view(told.state),
             causes: told.causes.into_iter().map(view).collect(),
-            next: told.next,
+            next: told.next_step,
         }
     }
 
@@ -119,11 +119,11 @@ impl FindingView {
     }
 }
 
-async fn look_back(quorum: &Quorum) -> Result<(Image, Trail), Failure> {
-    let mut trail = Trail::default();
+async fn look_back(quorum: &Quorum) -> Result<(Image, EventIndex), Failure> {
+    let mut trail = EventIndex::default();
     let image = Past::open(quorum, Depth::History)
         .await?
-        .walk(|step| trail.note(step))
+        .walk(|step| trail.record_step(step))
         .await?;
     Ok((image, trail))
 }
@@ -161,7 +161,7 @@ async fn of_one(args: &ExplainArgs, quorum: &Quorum, kind: Kind, name: &str) -> 
         Kind::Topic => Ok(explain::topic(image, trail, name)),
         Kind::Partition => {
             let (topic, index) = partition_name(name).map_err(wrong)?;
-            let Some(found) = image.topic_named(&topic) else {
+            let Some(found) = image.topic_by_name(&topic) else {
                 return Ok(explain::topic(image, trail, &topic));
             };
             let none = || {
@@ -181,7 +181,7 @@ async fn of_one(args: &ExplainArgs, quorum: &Quorum, kind: Kind, name: &str) -> 
         }
         Kind::Group => of_group(args, image, trail, name).await,
         Kind::Feature => {
-            let unknown = || wrong(level_named(name, "").err().unwrap_or_default());
+            let unknown = || wrong(parse_level(name, "").err().unwrap_or_default());
             explain::feature(image, trail, &quorum.releases(), name).ok_or_else(unknown)
         }
     }
@@ -191,10 +191,10 @@ async fn of_one(args: &ExplainArgs, quorum: &Quorum, kind: Kind, name: &str) -> 
 async fn of_group(
     args: &ExplainArgs,
     image: &Image,
-    trail: &Trail,
+    trail: &EventIndex,
     name: &str,
 ) -> Result<Explanation, Failure> {
-    let found = image.topic_named(coordinator::OFFSETS).and_then(|offsets| {
+    let found = image.topic_by_name(coordinator::OFFSETS).and_then(|offsets| {
         let index = coordinator::partition_of(name, offsets.partitions.len().try_into().ok()?);
         explain::group(image, trail, name, offsets, PartitionIndex(index))
     });
@@ -213,7 +213,7 @@ async fn of_group(
         Err(_) => ("its coordinator does not answer".to_owned(), None),
     };
     told.causes.push(Finding { text, origin: None });
-    told.next = told.next.or(next.map(str::to_owned));
+    told.next_step = told.next_step.or(next.map(str::to_owned));
     Ok(told)
 }
 

@@ -1,6 +1,6 @@
 //! `millrace keys`: the catalogue of configuration keys, as a page or as JSON.
 
-use metadata::config::{Actors, Key, Scope, State, catalogue, overview};
+use metadata::config::{Key, KeyState, NodeRoles, Scope, catalogue, render_reference_page};
 use serde::Serialize;
 
 use crate::terminal::{Style, say, say_json};
@@ -21,7 +21,7 @@ struct KeyView {
 /// Prints the catalogue.
 pub fn run(style: Style) {
     match style {
-        Style::Text => say(overview().trim_end()),
+        Style::Text => say(render_reference_page().trim_end()),
         Style::Json => {
             let keys = [Scope::Node, Scope::Topic]
                 .into_iter()
@@ -41,13 +41,13 @@ fn view(key: &Key) -> KeyView {
             Scope::ClientMetrics => "client-metrics",
         },
         state: match key.state {
-            State::Served => "served",
-            State::WithoutEffect => "without effect",
-            State::Protection => "refused",
+            KeyState::Supported => "served",
+            KeyState::Ignored => "without effect",
+            KeyState::Rejected => "refused",
         },
-        role: key.actors.map(Actors::word),
+        role: key.roles.map(NodeRoles::name),
         default: key.default_value().text(),
-        allowed: key.valid.sentence(key.value_type),
+        allowed: key.validator.describe(key.value_type),
         documentation: key.documentation(),
     }
 }

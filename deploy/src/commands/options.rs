@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use ids::properties::render_property;
-use metadata::config::{ClientSettings, is_filled_in};
+use metadata::config::{ClientSettings, is_env_var_set};
 use sasl::Login;
 use tls::Tls;
 
@@ -119,7 +119,10 @@ pub fn configured(path: Option<&Path>, environment: &[(String, String)]) -> Resu
             .map_err(|error| Failure::Usage(vec![format!("{}: {error}", path.display())]))?;
     }
     for (name, value) in environment {
-        if let Some(key) = name.strip_prefix(VARIABLES).filter(|_| is_filled_in(name, value)) {
+        if let Some(key) = name
+            .strip_prefix(VARIABLES)
+            .filter(|_| is_env_var_set(name, value))
+        {
             let key = key.to_ascii_lowercase().replace('_', ".");
             text = format!("{text}\n\n{}", render_property(&key, value));
             told_by.push(name.clone());
@@ -130,14 +133,14 @@ pub fn configured(path: Option<&Path>, environment: &[(String, String)]) -> Resu
         let named = lines.iter().map(|line| format!("{told_by}: {line}"));
         Failure::Usage(named.collect())
     };
-    let settings = ClientSettings::read(&text);
+    let settings = ClientSettings::parse(&text);
     let settings = settings.map_err(|errors| wrong(errors.iter().map(ToString::to_string).collect()))?;
     let tls = settings.tls.as_ref().map(Tls::open).transpose();
     let brokers = settings.bootstrap.into_iter();
     Ok(Access {
         brokers: brokers.map(|(host, port)| Address { host, port }).collect(),
         tls: tls.map_err(|error| wrong(vec![error.to_string()]))?,
-        login: settings.login.map(|login| Login::open(&login, &net::fetcher())),
+        login: settings.sasl.map(|login| Login::open(&login, &net::fetcher())),
     })
 }
 

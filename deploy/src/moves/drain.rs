@@ -2,7 +2,7 @@
 //!
 //! Must not: change anything before it is known that the others can hold it all.
 
-use metadata::moves::{ALL, CORDONED};
+use metadata::moves::{ALL, CORDONED_LOG_DIRS};
 use wire::messages::UnregisterBrokerRequest;
 
 use super::mover::{self, Mover, Pace, in_rounds};
@@ -87,7 +87,7 @@ async fn cordon(picture: &Picture, brokers: &[i32], closed: bool) -> Result<bool
         let change = throttles::resource(
             BROKER,
             &id.to_string(),
-            [(CORDONED, closed.then(|| ALL.to_owned()))],
+            [(CORDONED_LOG_DIRS, closed.then(|| ALL.to_owned()))],
         );
         throttles::alter(&mut Client::connect(own).await?, vec![change]).await?;
         changed = true;

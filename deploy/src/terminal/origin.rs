@@ -24,7 +24,12 @@ pub struct OriginView {
 }
 
 impl From<&Origin> for OriginView {
-    fn from(Origin { offset, by }: &Origin) -> Self {
+    fn from(
+        Origin {
+            offset,
+            provenance: by,
+        }: &Origin,
+    ) -> Self {
         let given = |text: &String| (!text.is_empty()).then(|| text.clone());
         Self {
             offset: offset.0,

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use metadata::access::ScramMechanism;
-use metadata::config::{LoginSettings, LoginWith, SaslMechanism, Secret};
+use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
 use metadata::record::Record;
 use wire::ErrorCode;
 use wire::messages::metadata::MetadataRequestTopic;
@@ -295,9 +295,9 @@ fn the_first_request_after_the_end_of_a_login_is_not_answered() {
 fn by_scram(peer: &mut Peer, user: &str, secret: &str) -> ErrorCode {
     let fetch: sasl::Fetch = std::sync::Arc::new(|_| panic!("a password needs nothing from elsewhere"));
     let login = sasl::Login::open(
-        &LoginSettings {
+        &SaslClientSettings {
             mechanism: SCRAM,
-            with: LoginWith::Password {
+            credentials: SaslCredentials::Password {
                 user: user.into(),
                 password: Secret::new(secret),
             },

@@ -70,10 +70,10 @@ fn server(own: &Pair, trusted: Option<&Authority>) -> Arc<Tls> {
         client_auth: trusted.map_or(ClientAuth::None, |_| ClientAuth::Required),
         versions: vec![TlsVersion::V1_2, TlsVersion::V1_3],
         cipher_suites: Vec::new(),
-        checks_host_name: true,
+        verify_hostname: true,
         principal_mapping_rules: "DEFAULT".to_owned(),
-        allows_other_subject: false,
-        allows_other_names: false,
+        allow_dn_changes: false,
+        allow_san_changes: false,
     };
     Tls::open(&settings).unwrap()
 }

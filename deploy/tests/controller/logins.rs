@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
-use metadata::config::{BrokerSettings, LoginSettings, LoginWith, Secret};
+use metadata::config::{BrokerSettings, SaslClientSettings, SaslCredentials, Secret};
 use metadata::config::{NodeConfig, NodeId, Role};
 use metadata::principal::Principal;
 use millrace_proto::v1::StatusRequest;
@@ -92,13 +92,13 @@ impl Way {
         let config = NodeConfig::resolve(Some(&file), &[], &[]).unwrap();
         assert_eq!((config.role(), config.node_id()), (Role::Broker, NodeId(9)));
         let settings = BrokerSettings::from_config(&config).unwrap();
-        let tls = Tls::open(&settings.tls_to_controllers.unwrap()).unwrap();
-        let login: LoginSettings = settings.login_to_controllers.unwrap();
-        let with = LoginWith::Password {
+        let tls = Tls::open(&settings.controller_tls.unwrap()).unwrap();
+        let login: SaslClientSettings = settings.controller_sasl.unwrap();
+        let with = SaslCredentials::Password {
             user: user.to_owned(),
             password: Secret::new(password),
         };
-        assert_eq!(login.with, with);
+        assert_eq!(login.credentials, with);
         let fetch: sasl::Fetch = Arc::new(|_| Box::pin(async { Err("nothing is fetched".to_owned()) }));
         Nodes::new(Some(tls), &[Principal::user("controller")]).with_login(&login, &fetch)
     }

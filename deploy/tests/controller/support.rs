@@ -304,7 +304,7 @@ pub fn registration(broker: i32) -> v1::broker_says::Says {
 }
 
 fn features() -> Vec<v1::FeatureRange> {
-    let served = metadata::feature::served().into_iter();
+    let served = metadata::feature::supported_features().into_iter();
     let range = |(name, levels): (String, metadata::record::LevelRange)| v1::FeatureRange {
         name,
         min: i32::from(levels.min),

@@ -7,19 +7,20 @@ use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
 
-use crate::access::Access;
-use crate::dump::DumpHeader;
+use crate::access::SecurityImage;
+use crate::dump::SnapshotHeader;
 use crate::image::{Broker, Image, Partition, Topic};
 use crate::record::ConfigResource;
 use ids::{BrokerId, PartitionId, ProducerId, TopicId};
 
-pub use crate::replay::Touched;
+pub use crate::replay::ChangedKeys;
 
 /// What leads from one image to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "MetadataDelta")]
 pub struct Delta {
     /// What the image stands for after the change.
-    pub to: DumpHeader,
+    pub to: SnapshotHeader,
     /// Registrations that are new, different or gone (`None`).
     pub brokers: BTreeMap<BrokerId, Option<Arc<Broker>>>,
     /// Topics that are new, with all their partitions.
@@ -33,7 +34,7 @@ pub struct Delta {
     /// Feature levels that are different, 0 when the feature is off now.
     pub features: BTreeMap<String, i16>,
     /// Rules, quotas and credentials as they are now, where one of them is different.
-    pub access: Option<Access>,
+    pub security: Option<SecurityImage>,
     /// Set when producer ids were given away.
     pub next_producer_id: Option<ProducerId>,
 }
@@ -51,10 +52,10 @@ impl Delta {
     /// What leads from `before` to `after`, found by comparing them.
     #[must_use]
     pub fn between(before: &Image, after: &Image) -> Self {
-        let mut touched = Touched {
+        let mut touched = ChangedKeys {
             producer_ids: true,
-            access: true,
-            ..Touched::default()
+            security: true,
+            ..ChangedKeys::default()
         };
         touched.brokers = changed_keys(before.brokers.diff(&after.brokers));
         touched.configs = changed_keys(before.configs.diff(&after.configs));
@@ -72,24 +73,24 @@ impl Delta {
                 }
             }
         }
-        Self::gathered(&touched, before, after)
+        Self::from_changed_keys(&touched, before, after)
     }
 
     /// What leads from `before` to `after`, where replay noted all that it changed in between.
     #[must_use]
-    pub fn gathered(touched: &Touched, before: &Image, after: &Image) -> Self {
+    pub fn from_changed_keys(touched: &ChangedKeys, before: &Image, after: &Image) -> Self {
         let mut delta = Self {
-            to: after.dump_header(),
-            brokers: values(&touched.brokers, &before.brokers, &after.brokers),
+            to: after.snapshot_header(),
+            brokers: changed_values(&touched.brokers, &before.brokers, &after.brokers),
             topics_created: BTreeMap::new(),
             topics_deleted: BTreeMap::new(),
             partitions: BTreeMap::new(),
-            configs: values(&touched.configs, &before.configs, &after.configs),
-            features: values(&touched.features, &before.features, &after.features)
+            configs: changed_values(&touched.configs, &before.configs, &after.configs),
+            features: changed_values(&touched.features, &before.features, &after.features)
                 .into_iter()
                 .map(|(name, level)| (name, level.unwrap_or(0)))
                 .collect(),
-            access: (touched.access && before.access != after.access).then(|| after.access.clone()),
+            security: (touched.security && before.security != after.security).then(|| after.security.clone()),
             next_producer_id: (touched.producer_ids && before.next_producer_id != after.next_producer_id)
                 .then_some(after.next_producer_id),
         };
@@ -101,7 +102,7 @@ impl Delta {
                         topic: *id,
                         index: *index,
                     });
-                    all.for_each(|partition| delta.note_partition(partition, before, after));
+                    all.for_each(|partition| delta.record_partition(partition, before, after));
                 }
                 (Some(topic), None) => {
                     delta.topics_deleted.insert(*id, Arc::clone(topic));
@@ -110,20 +111,20 @@ impl Delta {
             }
         }
         for id in &touched.partitions {
-            delta.note_partition(*id, before, after);
+            delta.record_partition(*id, before, after);
         }
         delta
     }
 
-    fn note_partition(&mut self, id: PartitionId, before: &Image, after: &Image) {
-        let Some(now) = after.partition(id) else {
+    fn record_partition(&mut self, id: PartitionId, before: &Image, after: &Image) {
+        let Some(current) = after.partition(id) else {
             return;
         };
-        let was = before.partition(id);
-        if was != Some(now) {
+        let old = before.partition(id);
+        if old != Some(current) {
             let change = PartitionDelta {
-                before: was.map(Arc::clone),
-                after: Arc::clone(now),
+                before: old.map(Arc::clone),
+                after: Arc::clone(current),
             };
             self.partitions.insert(id, change);
         }
@@ -138,16 +139,16 @@ impl Delta {
             && self.partitions.is_empty()
             && self.configs.is_empty()
             && self.features.is_empty()
-            && self.access.is_none()
+            && self.security.is_none()
             && self.next_producer_id.is_none()
     }
 
     /// Makes the image that this delta starts from into the one that it leads to.
     pub fn apply(&self, image: &mut Image) {
-        put(&mut image.brokers, &self.brokers);
-        put(&mut image.configs, &self.configs);
-        if let Some(access) = &self.access {
-            image.access = access.clone();
+        apply_changes(&mut image.brokers, &self.brokers);
+        apply_changes(&mut image.configs, &self.configs);
+        if let Some(access) = &self.security {
+            image.security = access.clone();
         }
         for (name, level) in &self.features {
             match level {
@@ -195,7 +196,7 @@ fn changed_keys<'a, K: Ord + Clone + 'a, V: 'a>(
         .collect()
 }
 
-fn values<K: Ord + Clone, V: Clone + PartialEq>(
+fn changed_values<K: Ord + Clone, V: Clone + PartialEq>(
     keys: &BTreeSet<K>,
     before: &imbl::OrdMap<K, V>,
     after: &imbl::OrdMap<K, V>,
@@ -206,7 +207,7 @@ fn values<K: Ord + Clone, V: Clone + PartialEq>(
         .collect()
 }
 
-fn put<K: Ord + Clone, V: Clone>(map: &mut imbl::OrdMap<K, V>, changes: &BTreeMap<K, Option<V>>) {
+fn apply_changes<K: Ord + Clone, V: Clone>(map: &mut imbl::OrdMap<K, V>, changes: &BTreeMap<K, Option<V>>) {
     for (key, value) in changes {
         match value {
             Some(value) => map.insert(key.clone(), value.clone()),

@@ -6,15 +6,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::access::Access;
+use crate::access::SecurityImage;
 use crate::image::{Broker, Image, Topic};
 use crate::record::{BrokerRegistered, ConfigResource, PartitionCreated, Record};
-use crate::replay::{ReplayError, Touched};
+use crate::replay::{ChangedKeys, ReplayError};
 use ids::{BrokerEpoch, BrokerId, MetadataOffset, PartitionId, ProducerId, Term};
 
 /// What a snapshot stands for: its image holds every record below `next_offset`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DumpHeader {
+pub struct SnapshotHeader {
     /// The offset that follows the last record contained.
     pub next_offset: MetadataOffset,
     /// The term of the last batch contained.
@@ -24,8 +24,8 @@ pub struct DumpHeader {
 impl Image {
     /// What a dump of this image stands for.
     #[must_use]
-    pub fn dump_header(&self) -> DumpHeader {
-        DumpHeader {
+    pub fn snapshot_header(&self) -> SnapshotHeader {
+        SnapshotHeader {
             next_offset: self.next_offset,
             last_term: self.last_term,
         }
@@ -35,8 +35,8 @@ impl Image {
     ///
     /// # Errors
     /// When the records do not add up to an image.
-    pub fn from_dump(
-        header: DumpHeader,
+    pub fn from_snapshot(
+        header: SnapshotHeader,
         records: impl IntoIterator<Item = Record>,
     ) -> Result<Self, ReplayError> {
         let mut image = Self {
@@ -44,7 +44,7 @@ impl Image {
             last_term: header.last_term,
             ..Self::default()
         };
-        let mut touched = Touched::default();
+        let mut touched = ChangedKeys::default();
         #[cfg(feature = "mutants")]
         if crate::mutants::snapshot_without_next_offset() {
             image.next_offset = MetadataOffset(0);
@@ -54,7 +54,7 @@ impl Image {
             return Ok(image);
         }
         for record in records {
-            image.change(&record, &mut touched)?;
+            image.apply_record(&record, &mut touched)?;
             // Nobody asks, and a million names take their time.
             touched.partitions.clear();
         }
@@ -63,7 +63,7 @@ impl Image {
 }
 
 /// The records that add up to this image.
-pub fn dump(image: &Image) -> impl Iterator<Item = Record> + '_ {
+pub fn snapshot_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
     let features = image
         .features
         .iter()
@@ -76,7 +76,7 @@ pub fn dump(image: &Image) -> impl Iterator<Item = Record> + '_ {
             broker: *id,
             directories: broker.cordoned.clone(),
         });
-        std::iter::once(registered(*id, broker)).chain(cordoned)
+        std::iter::once(registration_record(*id, broker)).chain(cordoned)
     });
     let topics = image
         .topics
@@ -97,32 +97,36 @@ pub fn dump(image: &Image) -> impl Iterator<Item = Record> + '_ {
         .chain(brokers)
         .chain(topics)
         .chain(others)
-        .chain(access_records(&image.access))
+        .chain(security_records(&image.security))
         .chain(producer_ids)
 }
 
-fn access_records(access: &Access) -> impl Iterator<Item = Record> + '_ {
-    let acls = access.acls.iter().cloned().map(Record::AclAdded);
-    let quotas = access.quotas.iter().flat_map(|(entity, limits)| {
+fn security_records(security: &SecurityImage) -> impl Iterator<Item = Record> + '_ {
+    let acls = security.acls.iter().cloned().map(Record::AclAdded);
+    let quotas = security.quotas.iter().flat_map(|(entity, limits)| {
         limits.iter().map(|(key, rate)| Record::QuotaSet {
             entity: entity.clone(),
             key: *key,
             rate: Some(*rate),
         })
     });
-    let credentials = access.scram.iter().flat_map(|(user, held)| {
-        held.iter()
-            .map(|(mechanism, credential)| Record::ScramCredentialSet {
-                user: user.to_owned(),
-                mechanism: *mechanism,
-                credential: Some(credential.clone()),
-            })
-    });
-    let begun = access.is_begun.then_some(Record::AccessBegun);
-    acls.chain(quotas).chain(credentials).chain(begun)
+    let credentials = security
+        .scram
+        .iter()
+        .flat_map(|(user, credentials_by_mechanism)| {
+            credentials_by_mechanism
+                .iter()
+                .map(|(mechanism, credential)| Record::ScramCredentialSet {
+                    user: user.to_owned(),
+                    mechanism: *mechanism,
+                    credential: Some(credential.clone()),
+                })
+        });
+    let bootstrapped = security.is_bootstrapped.then_some(Record::AccessBegun);
+    acls.chain(quotas).chain(credentials).chain(bootstrapped)
 }
 
-fn registered(id: BrokerId, broker: &Broker) -> Record {
+fn registration_record(id: BrokerId, broker: &Broker) -> Record {
     Record::BrokerRegistered(BrokerRegistered {
         broker: id,
         epoch: broker.epoch,

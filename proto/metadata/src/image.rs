@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use crate::access::Access;
-use crate::lookup::Lookup;
-pub use crate::partition::{LogReach, LogReport, Partition};
+use crate::access::SecurityImage;
+use crate::lookup::PartitionLookup;
+pub use crate::partition::{LogEndPosition, LogReport, Partition};
 use crate::record::{ConfigResource, Endpoint, LevelRange};
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
@@ -19,6 +19,7 @@ use ids::{
 
 /// The whole metadata of a cluster at one offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "MetadataImage")]
 pub struct Image {
     /// The offset that the next record will get: everything below is contained.
     pub next_offset: MetadataOffset,
@@ -35,15 +36,16 @@ pub struct Image {
     /// Finalised features above level 0.
     pub features: OrdMap<String, i16>,
     /// Who may do what, and how much.
-    pub access: Access,
+    pub security: SecurityImage,
     /// First producer id that was never given away.
     pub next_producer_id: ProducerId,
     /// Partitions by broker; replay keeps it in step with `topics`.
-    pub(crate) lookup: Lookup,
+    pub(crate) lookup: PartitionLookup,
 }
 
 /// A registered broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "BrokerRegistration")]
 pub struct Broker {
     /// This incarnation.
     pub epoch: BrokerEpoch,
@@ -77,7 +79,7 @@ impl Broker {
     /// Whether a directory of this broker works, as far as the cluster knows (R3.12). `UNASSIGNED` counts as working:
     /// new replicas are never that (R3.80), and where those of older metadata lie is not known here.
     #[must_use]
-    pub fn has_online(&self, directory: DirectoryId) -> bool {
+    pub fn is_directory_online(&self, directory: DirectoryId) -> bool {
         match directory {
             DirectoryId::UNASSIGNED | DirectoryId::MIGRATING => true,
             chosen => self.directories.contains(&chosen),
@@ -95,6 +97,7 @@ impl Broker {
 
 /// A topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "TopicImage")]
 pub struct Topic {
     /// Its identity.
     pub id: TopicId,
@@ -107,17 +110,18 @@ pub struct Topic {
 impl Image {
     /// A topic by name.
     #[must_use]
-    pub fn topic_named(&self, name: &str) -> Option<&Arc<Topic>> {
+    pub fn topic_by_name(&self, name: &str) -> Option<&Arc<Topic>> {
         self.topic_names.get(name).and_then(|id| self.topics.get(id))
     }
 
     /// Whether the directory works that holds a broker's replica of a partition (R3.12). Of a broker that is not
     /// registered, nothing does.
     #[must_use]
-    pub fn replica_is_online(&self, partition: &Partition, broker: BrokerId) -> bool {
+    pub fn is_replica_online(&self, partition: &Partition, broker: BrokerId) -> bool {
         let directory = partition.directory_on(broker);
         let registered = self.brokers.get(&broker);
-        registered.is_some_and(|broker| directory.is_none_or(|directory| broker.has_online(directory)))
+        registered
+            .is_some_and(|broker| directory.is_none_or(|directory| broker.is_directory_online(directory)))
     }
 
     /// A partition by identity.
@@ -130,7 +134,7 @@ impl Image {
 
     /// Partitions by the part that brokers play in them.
     #[must_use]
-    pub fn lookup(&self) -> &Lookup {
+    pub fn lookup(&self) -> &PartitionLookup {
         &self.lookup
     }
 
@@ -149,16 +153,16 @@ impl Image {
     /// Whether a broker gets no new replicas (R3.83).
     #[must_use]
     pub fn is_cordoned(&self, broker: BrokerId) -> bool {
-        let is_closed = |it: &Arc<Broker>| {
+        let all_cordoned = |it: &Arc<Broker>| {
             !it.cordoned.is_empty() && it.directories.iter().all(|one| it.cordoned.contains(one))
         };
-        self.is_cordoned_at_run_time(broker) || self.brokers.get(&broker).is_some_and(is_closed)
+        self.is_cordoned_dynamically(broker) || self.brokers.get(&broker).is_some_and(all_cordoned)
     }
 
     /// Whether its override says `*`, which needs no word of the broker.
     #[must_use]
-    pub fn is_cordoned_at_run_time(&self, broker: BrokerId) -> bool {
-        let given = self.config(&ConfigResource::Broker(broker), crate::moves::CORDONED);
+    pub fn is_cordoned_dynamically(&self, broker: BrokerId) -> bool {
+        let given = self.config(&ConfigResource::Broker(broker), crate::moves::CORDONED_LOG_DIRS);
         given.is_some_and(|given| given.trim() == crate::moves::ALL)
     }
 

@@ -2,7 +2,7 @@
 //! feature levels, and who may do what.
 //!
 //! Reading order: [`record`] (what is said), [`image`] (what it adds up to), [`replay`] (how), [`batch`] and
-//! [`codec`] (how it is carried), [`dump`] and [`delta`] (how it is handed on), [`history`] and
+//! [`codec`] (how it is carried), [`snapshot_records`] and [`delta`] (how it is handed on), [`history`] and
 //! [`explain`] (how people look at it).
 //!
 //! Pure. Never here: IO, clocks, entropy, threads, async, hash order, Kafka wire types, gRPC types.

@@ -9,33 +9,34 @@ use ids::{BrokerId, PartitionId, PartitionIndex, TopicId, Uuid};
 
 /// The index. Asking costs no more than the answer is long.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Lookup {
-    assigned: ByBroker,
-    in_sync: ByBroker,
-    eligible: ByBroker,
-    led: ByBroker,
+#[doc(alias = "BrokersToIsrs")]
+pub struct PartitionLookup {
+    assigned: PartitionsByBroker,
+    isr: PartitionsByBroker,
+    elr: PartitionsByBroker,
+    led: PartitionsByBroker,
     leaderless: OrdSet<PartitionId>,
 }
 
-impl Lookup {
+impl PartitionLookup {
     /// Partitions with a replica on this broker, in order.
     pub fn assigned_to(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
-        self.assigned.of(broker)
+        self.assigned.partitions(broker)
     }
 
     /// Partitions that have this broker in sync, in order.
-    pub fn in_sync_on(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
-        self.in_sync.of(broker)
+    pub fn with_isr_member(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
+        self.isr.partitions(broker)
     }
 
     /// Partitions that have this broker among the eligible leader replicas, in order.
-    pub fn eligible_on(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
-        self.eligible.of(broker)
+    pub fn with_elr_member(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
+        self.elr.partitions(broker)
     }
 
     /// Partitions that this broker leads, in order.
     pub fn led_by(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
-        self.led.of(broker)
+        self.led.partitions(broker)
     }
 
     /// Partitions without a leader, in order.
@@ -57,17 +58,12 @@ impl Lookup {
 
     /// Replaces what was known of a partition. Only what differs is touched: a fenced broker changes tens of thousands.
     pub(crate) fn replace(&mut self, id: PartitionId, before: Option<&Partition>, after: Option<&Partition>) {
-        let sets = [
-            &mut self.assigned,
-            &mut self.in_sync,
-            &mut self.eligible,
-            &mut self.led,
-        ];
-        for ((set, was), is) in sets.into_iter().zip(parts(before)).zip(parts(after)) {
-            for broker in was.iter().filter(|broker| !is.contains(broker)) {
+        let sets = [&mut self.assigned, &mut self.isr, &mut self.elr, &mut self.led];
+        for ((set, old), new) in sets.into_iter().zip(broker_sets(before)).zip(broker_sets(after)) {
+            for broker in old.iter().filter(|broker| !new.contains(broker)) {
                 set.remove(*broker, id);
             }
-            for broker in is.iter().filter(|broker| !was.contains(broker)) {
+            for broker in new.iter().filter(|broker| !old.contains(broker)) {
                 set.insert(*broker, id);
             }
         }
@@ -79,26 +75,26 @@ impl Lookup {
     }
 }
 
-fn parts(partition: Option<&Partition>) -> [&[BrokerId]; 4] {
+fn broker_sets(partition: Option<&Partition>) -> [&[BrokerId]; 4] {
     partition.map_or([&[]; 4], |it| {
-        [&it.replicas, &it.in_sync, &it.eligible, it.leader.as_slice()]
+        [&it.replicas, &it.isr, &it.elr, it.leader.as_slice()]
     })
 }
 
 /// Pairs of a broker and a partition. Neighbours in a topic share an entry, a bit each: a million partitions are seven million pairs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct ByBroker(OrdMap<(TopicOn, i32), u64>);
+struct PartitionsByBroker(OrdMap<(BrokerTopic, i32), u64>);
 
-type TopicOn = (BrokerId, TopicId);
+type BrokerTopic = (BrokerId, TopicId);
 
-impl ByBroker {
+impl PartitionsByBroker {
     /// The entry, named by its first index, and the bit.
-    fn place(broker: BrokerId, id: PartitionId) -> ((TopicOn, i32), u64) {
+    fn slot(broker: BrokerId, id: PartitionId) -> ((BrokerTopic, i32), u64) {
         (((broker, id.topic), id.index.0 & !63), 1 << (id.index.0 & 63))
     }
 
     fn insert(&mut self, broker: BrokerId, id: PartitionId) {
-        let (key, bit) = Self::place(broker, id);
+        let (key, bit) = Self::slot(broker, id);
         match self.0.get_mut(&key) {
             Some(bits) => *bits |= bit,
             None => drop(self.0.insert(key, bit)),
@@ -106,14 +102,14 @@ impl ByBroker {
     }
 
     fn remove(&mut self, broker: BrokerId, id: PartitionId) {
-        let (key, bit) = Self::place(broker, id);
+        let (key, bit) = Self::slot(broker, id);
         match self.0.get_mut(&key) {
             Some(bits) if *bits != bit => *bits &= !bit,
             _ => drop(self.0.remove(&key)),
         }
     }
 
-    fn of(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
+    fn partitions(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
         let [first, last] =
             [(0, 0), (u128::MAX, i32::MAX)].map(|(topic, index)| ((broker, TopicId(Uuid(topic))), index));
         self.0
@@ -141,7 +137,7 @@ mod tests {
     proptest! {
         #[test]
         fn bits_are_a_set(steps in prop::collection::vec((any::<bool>(), 0..2, 0..2_u128, prop_oneof![0..3, 61..67, 126..130]), 0..200)) {
-            let (mut bits, mut set, mut anew) = (ByBroker::default(), BTreeSet::new(), ByBroker::default());
+            let (mut bits, mut set, mut rebuilt) = (PartitionsByBroker::default(), BTreeSet::new(), PartitionsByBroker::default());
             for (is_in, broker, topic, index) in steps {
                 let (broker, id) = (BrokerId(broker), PartitionId { topic: TopicId(Uuid(topic)), index: PartitionIndex(index) });
                 if is_in {
@@ -152,10 +148,10 @@ mod tests {
                     set.remove(&(broker, id));
                 }
             }
-            let listed = (0..2).map(BrokerId).flat_map(|broker| bits.of(broker).map(move |id| (broker, id)));
+            let listed = (0..2).map(BrokerId).flat_map(|broker| bits.partitions(broker).map(move |id| (broker, id)));
             prop_assert!(listed.eq(set.iter().copied()));
-            set.into_iter().for_each(|(broker, id)| anew.insert(broker, id));
-            prop_assert_eq!(bits, anew);
+            set.into_iter().for_each(|(broker, id)| rebuilt.insert(broker, id));
+            prop_assert_eq!(bits, rebuilt);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The keys that say where replicas may move, and how fast. Brokers, controllers and the command line share them.
 
 /// Of one broker: which of its directories get no new replicas.
-pub const CORDONED: &str = "cordoned.log.dirs";
+pub const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 
 /// In place of a list: every directory, or every replica.
 pub const ALL: &str = "*";

@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 /// Whom a connection stands for, in Kafka's words.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[doc(alias = "KafkaPrincipal")]
 pub struct Principal {
     /// What it is; `User` for everybody that connects.
     pub kind: String,
@@ -39,8 +40,8 @@ impl FromStr for Principal {
     /// Reads `Type:name`; the name may have colons of its own.
     fn from_str(text: &str) -> Result<Principal, ()> {
         let (kind, name) = text.split_once(':').ok_or(())?;
-        let is_whole = !kind.is_empty() && !name.is_empty();
-        is_whole
+        let is_valid = !kind.is_empty() && !name.is_empty();
+        is_valid
             .then(|| Principal {
                 kind: kind.to_owned(),
                 name: name.to_owned(),

@@ -159,6 +159,7 @@ impl std::str::FromStr for SecurityProtocol {
 
 /// The levels of a feature that a node can run with, both inclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "VersionRange")]
 pub struct LevelRange {
     /// Lowest.
     pub min: i16,
@@ -168,6 +169,7 @@ pub struct LevelRange {
 
 /// A registration as it stands after the record.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "RegisterBrokerRecord")]
 pub struct BrokerRegistered {
     /// Whose.
     pub broker: BrokerId,
@@ -193,6 +195,7 @@ pub struct BrokerRegistered {
 
 /// What of a registration changed. `None` is "as before".
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "BrokerRegistrationChangeRecord")]
 pub struct BrokerRegistrationChanged {
     /// Whose.
     pub broker: BrokerId,
@@ -208,6 +211,7 @@ pub struct BrokerRegistrationChanged {
 
 /// A new partition, or in a dump the present state of an old one.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "PartitionRecord")]
 pub struct PartitionCreated {
     /// Which.
     pub partition: PartitionId,
@@ -217,15 +221,16 @@ pub struct PartitionCreated {
 
 /// What of a partition changed. `None` is "as before".
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "PartitionChangeRecord")]
 pub struct PartitionChanged {
     /// Which.
     pub partition: PartitionId,
     /// The in-sync replicas; may become empty only while eligible leader replicas are kept (R3.17).
-    pub in_sync: Option<Vec<BrokerId>>,
+    pub isr: Option<Vec<BrokerId>>,
     /// The leader. `Some` adds one to the leader epoch, even when it names the same leader (R3.2).
     pub leader: Option<LeaderChange>,
     /// The eligible leader replicas (R3.30).
-    pub eligible: Option<Vec<BrokerId>>,
+    pub elr: Option<Vec<BrokerId>>,
     /// The last known leader, kept while there is none (R3.16).
     pub last_known_leader: Option<Option<BrokerId>>,
     /// The replicas.
@@ -233,9 +238,9 @@ pub struct PartitionChanged {
     /// Their directories; goes with `replicas`, or alone when a directory was assigned.
     pub directories: Option<Vec<DirectoryId>>,
     /// Replicas being added by a reassignment.
-    pub adding: Option<Vec<BrokerId>>,
+    pub adding_replicas: Option<Vec<BrokerId>>,
     /// Replicas being removed by a reassignment.
-    pub removing: Option<Vec<BrokerId>>,
+    pub removing_replicas: Option<Vec<BrokerId>>,
     /// Whether the leader is recovering from an unclean election.
     pub recovery: Option<LeaderRecovery>,
 }
@@ -243,17 +248,17 @@ pub struct PartitionChanged {
 impl PartitionChanged {
     /// A change of nothing, to be filled in.
     #[must_use]
-    pub fn of(partition: PartitionId) -> Self {
+    pub fn new(partition: PartitionId) -> Self {
         Self {
             partition,
-            in_sync: None,
+            isr: None,
             leader: None,
-            eligible: None,
+            elr: None,
             last_known_leader: None,
             replicas: None,
             directories: None,
-            adding: None,
-            removing: None,
+            adding_replicas: None,
+            removing_replicas: None,
             recovery: None,
         }
     }
@@ -261,7 +266,7 @@ impl PartitionChanged {
     /// True when no field is set: such a record is never written (R3.10).
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        *self == Self::of(self.partition)
+        *self == Self::new(self.partition)
     }
 }
 

@@ -6,29 +6,29 @@ use ids::{BrokerEpoch, BrokerId};
 
 /// What a witness says of a broker that has answered it before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Testimony {
+pub struct WitnessReport {
     /// Of which.
     pub broker: BrokerId,
     /// Of which incarnation.
     pub epoch: BrokerEpoch,
     /// Absent while it answers.
-    pub doubt: Option<Doubt>,
+    pub suspicion: Option<Suspicion>,
 }
 
 /// A broker does not answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Doubt {
+pub struct Suspicion {
     /// How it does not.
-    pub sign: Sign,
+    pub kind: FailureKind,
     /// For so long at least. Time in which the witness itself stood still is not counted.
-    pub lasts: Duration,
+    pub duration: Duration,
 }
 
 /// How a broker does not answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sign {
+pub enum FailureKind {
     /// New connections to its port are refused, or closed at once: the host is there and the process is not.
     ClosedPort,
     /// Nothing comes back.
-    Silence,
+    Unresponsive,
 }

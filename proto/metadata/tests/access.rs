@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use metadata::access::{
-    Acl, AclFilter, Acls, Asker, Authorizer, EntityName, HostKind, Operation, PatternFilter, PatternType,
-    Permission, QuotaEntity, QuotaKey, Quotas, Rate, ResourceType, Ruling,
+    Acl, AclFilter, Acls, AuthContext, AuthorizationResult, Authorizer, EntityName, HostKind, Operation,
+    PatternFilter, PatternType, Permission, QuotaEntity, QuotaKey, Quotas, Rate, ResourceType,
 };
 use metadata::principal::Principal;
 use proptest::prelude::*;
@@ -63,14 +63,14 @@ fn acl() -> impl Strategy<Value = Acl> {
     )
 }
 
-fn rules(most: usize) -> impl Strategy<Value = Vec<Acl>> {
+fn acl_lists(most: usize) -> impl Strategy<Value = Vec<Acl>> {
     proptest::collection::vec(acl(), 0..most)
 }
 
-fn acls(rules: &[Acl]) -> Acls {
+fn acls(acl_list: &[Acl]) -> Acls {
     let mut acls = Acls::default();
-    for rule in rules {
-        acls.insert(rule.clone());
+    for acl in acl_list {
+        acls.insert(acl.clone());
     }
     acls
 }
@@ -87,7 +87,7 @@ fn bits(address: IpAddr) -> Vec<bool> {
 }
 
 /// Whether the host of a rule covers an address, bit by bit.
-fn covers(host: &str, from: IpAddr) -> bool {
+fn host_matches(host: &str, from: IpAddr) -> bool {
     let (base, length) = match host.split_once('/') {
         None if host == "*" => return true,
         None => (host, None),
@@ -101,7 +101,7 @@ fn covers(host: &str, from: IpAddr) -> bool {
     base.len() == from.len() && base[..length] == from[..length]
 }
 
-fn is_about(acl: &Acl, resource_type: ResourceType, name: &str) -> bool {
+fn matches_resource(acl: &Acl, resource_type: ResourceType, name: &str) -> bool {
     acl.resource_type == resource_type
         && match acl.pattern_type {
             PatternType::Literal => acl.name == name || acl.name == "*",
@@ -110,12 +110,19 @@ fn is_about(acl: &Acl, resource_type: ResourceType, name: &str) -> bool {
 }
 
 /// R4.53 to R4.55, word by word.
-fn model(rules: &[Acl], open: bool, who: &str, from: IpAddr, asked: Operation, name: &str) -> bool {
-    let about: Vec<&Acl> = rules
+fn model(
+    acl_list: &[Acl],
+    open: bool,
+    principal: &str,
+    from: IpAddr,
+    requested: Operation,
+    name: &str,
+) -> bool {
+    let about: Vec<&Acl> = acl_list
         .iter()
-        .filter(|acl| is_about(acl, ResourceType::Topic, name))
+        .filter(|acl| matches_resource(acl, ResourceType::Topic, name))
         .collect();
-    let implied: &[Operation] = match asked {
+    let implied: &[Operation] = match requested {
         Operation::Describe => &[
             Operation::Read,
             Operation::Write,
@@ -128,9 +135,9 @@ fn model(rules: &[Acl], open: bool, who: &str, from: IpAddr, asked: Operation, n
     let counts = |permission: Permission, also: &[Operation]| {
         about.iter().any(|acl| {
             acl.permission == permission
-                && (acl.principal == who || acl.principal == "User:*")
-                && covers(&acl.host, from)
-                && ([Operation::All, asked].contains(&acl.operation) || also.contains(&acl.operation))
+                && (acl.principal == principal || acl.principal == "User:*")
+                && host_matches(&acl.host, from)
+                && ([Operation::All, requested].contains(&acl.operation) || also.contains(&acl.operation))
         })
     };
     match counts(Permission::Deny, &[]) {
@@ -142,57 +149,57 @@ fn model(rules: &[Acl], open: bool, who: &str, from: IpAddr, asked: Operation, n
 fn authorizer(open: bool) -> Authorizer {
     Authorizer {
         super_users: vec![Principal::user("root")],
-        allows_what_no_rule_names: open,
+        allow_if_no_acl_found: open,
     }
 }
 
 proptest! {
     #[test]
     fn rules_are_found_as_if_all_were_looked_through(
-        rules in rules(40),
+        acl_list in acl_lists(40),
         name in select(NAMES),
-        who in select(&["alice", "bob", "carol"][..]),
+        user in select(&["alice", "bob", "carol"][..]),
         from in select(ADDRESSES),
-        asked in select(&OPERATIONS[1..]),
+        requested in select(&OPERATIONS[1..]),
         open in any::<bool>(),
     ) {
-        let (principal, host): (Principal, IpAddr) = (Principal::user(who), from.parse().unwrap());
-        let acls = acls(&rules);
-        let asker = Asker { principal: &principal, host };
+        let (principal, host): (Principal, IpAddr) = (Principal::user(user), from.parse().unwrap());
+        let acls = acls(&acl_list);
+        let context = AuthContext { principal: &principal, host };
 
-        let ruling = authorizer(open).rule(&acls, asker, asked, ResourceType::Topic, name);
+        let result = authorizer(open).authorize(&acls, context, requested, ResourceType::Topic, name);
 
-        let expected = model(&rules, open, &principal.to_string(), host, asked, name);
-        prop_assert_eq!(ruling.is_allowed(), expected, "{:?}", ruling);
-        if let Ruling::DeniedBy(acl) | Ruling::AllowedBy(acl) = ruling {
-            prop_assert!(rules.contains(acl) && is_about(acl, ResourceType::Topic, name));
+        let expected = model(&acl_list, open, &principal.to_string(), host, requested, name);
+        prop_assert_eq!(result.is_allowed(), expected, "{:?}", result);
+        if let AuthorizationResult::DeniedBy(acl) | AuthorizationResult::AllowedBy(acl) = result {
+            prop_assert!(acl_list.contains(acl) && matches_resource(acl, ResourceType::Topic, name));
         }
     }
 
     /// Whoever may write to some topic may write to one of these: every name in a rule, what begins so, and one in no rule.
     #[test]
-    fn somebody_may_do_something_where_there_is_a_name_with_which_he_may(rules in rules(12), from in select(ADDRESSES)) {
+    fn somebody_may_do_something_where_there_is_a_name_with_which_he_may(acl_list in acl_lists(12), from in select(ADDRESSES)) {
         let (principal, host): (Principal, IpAddr) = (Principal::user("alice"), from.parse().unwrap());
-        let acls = acls(&rules);
-        let asker = Asker { principal: &principal, host };
+        let acls = acls(&acl_list);
+        let context = AuthContext { principal: &principal, host };
         let authorizer = authorizer(false);
         let longer = NAMES.iter().map(|name| format!("{name}z"));
         let mut names = NAMES.iter().map(ToString::to_string).chain(longer).chain(["z".to_owned()]);
 
         let may = |name: &str| {
-            let ruling = authorizer.rule(&acls, asker, Operation::Write, ResourceType::Topic, name);
-            ruling.is_allowed()
+            let result = authorizer.authorize(&acls, context, Operation::Write, ResourceType::Topic, name);
+            result.is_allowed()
         };
 
         prop_assert_eq!(
-            authorizer.allows_some(&acls, asker, Operation::Write, ResourceType::Topic),
+            authorizer.authorize_by_resource_type(&acls, context, Operation::Write, ResourceType::Topic),
             names.any(|name| may(&name))
         );
     }
 
     #[test]
     fn a_filter_finds_what_it_matches_and_patterns_stay_together(
-        rules in rules(40),
+        acl_list in acl_lists(40),
         resource_type in proptest::option::of(select(TYPES)),
         name in proptest::option::of(select(NAMES)),
         principal in proptest::option::of(select(PRINCIPALS)),
@@ -210,20 +217,20 @@ proptest! {
             principal: principal.map(str::to_owned),
             ..AclFilter::default()
         };
-        let acls = acls(&rules);
+        let acls = acls(&acl_list);
 
         let found: Vec<&Acl> = acls.matching(&filter).collect();
 
         let mut sorted = found.clone();
         sorted.sort();
         prop_assert_eq!(sorted, acls.iter().filter(|acl| filter.matches(acl)).collect::<Vec<_>>());
-        let place = |acl: &Acl| (acl.resource_type, acl.pattern_type, acl.name.clone());
-        let mut places: Vec<_> = found.iter().map(|acl| place(acl)).collect();
-        places.dedup();
-        let count = places.len();
-        places.sort();
-        places.dedup();
-        prop_assert_eq!(places.len(), count, "each pattern comes in one piece");
+        let index = |acl: &Acl| (acl.resource_type, acl.pattern_type, acl.name.clone());
+        let mut indexes: Vec<_> = found.iter().map(|acl| index(acl)).collect();
+        indexes.dedup();
+        let count = indexes.len();
+        indexes.sort();
+        indexes.dedup();
+        prop_assert_eq!(indexes.len(), count, "each pattern comes in one piece");
     }
 
     #[test]
@@ -234,7 +241,7 @@ proptest! {
     ) {
         let range = format!("{}/{length}", IpAddr::from(base.to_be_bytes()));
         let other = IpAddr::from((base ^ (1 << (31 - flipped))).to_be_bytes());
-        let rule = Acl {
+        let acl = Acl {
             resource_type: ResourceType::Topic,
             pattern_type: PatternType::Literal,
             name: "*".to_owned(),
@@ -243,19 +250,19 @@ proptest! {
             operation: Operation::All,
             permission: Permission::Allow,
         };
-        let (acls, principal) = (acls(&[rule]), Principal::user("alice"));
-        let asker = Asker { principal: &principal, host: other };
+        let (acls, principal) = (acls(&[acl]), Principal::user("alice"));
+        let context = AuthContext { principal: &principal, host: other };
 
-        let ruling = authorizer(false).rule(&acls, asker, Operation::Read, ResourceType::Topic, "t");
+        let result = authorizer(false).authorize(&acls, context, Operation::Read, ResourceType::Topic, "t");
 
-        prop_assert_eq!(ruling.is_allowed(), length <= flipped);
+        prop_assert_eq!(result.is_allowed(), length <= flipped);
     }
 }
 
 /// BC-146: a prefix of one letter did not match.
 #[test]
 fn a_prefix_may_be_one_letter_long() {
-    let rule = Acl {
+    let acl = Acl {
         resource_type: ResourceType::Topic,
         pattern_type: PatternType::Prefixed,
         name: "t".to_owned(),
@@ -264,22 +271,22 @@ fn a_prefix_may_be_one_letter_long() {
         operation: Operation::All,
         permission: Permission::Allow,
     };
-    let (acls, alice) = (acls(&[rule]), Principal::user("alice"));
-    let asker = Asker {
+    let (acls, alice) = (acls(&[acl]), Principal::user("alice"));
+    let context = AuthContext {
         principal: &alice,
         host: [127, 0, 0, 1].into(),
     };
     for operation in Operation::ALL {
-        let ruling = authorizer(false).rule(&acls, asker, *operation, ResourceType::Topic, "topic");
-        assert!(ruling.is_allowed(), "ALL implies {operation}");
+        let result = authorizer(false).authorize(&acls, context, *operation, ResourceType::Topic, "topic");
+        assert!(result.is_allowed(), "ALL implies {operation}");
     }
-    let other = authorizer(false).rule(&acls, asker, Operation::Read, ResourceType::Topic, "other");
-    assert_eq!(other, Ruling::NotAllowed);
+    let other = authorizer(false).authorize(&acls, context, Operation::Read, ResourceType::Topic, "other");
+    assert_eq!(other, AuthorizationResult::DefaultDeny);
 }
 
 #[test]
 fn super_users_may_do_what_is_forbidden() {
-    let rule = Acl {
+    let acl = Acl {
         resource_type: ResourceType::Cluster,
         pattern_type: PatternType::Literal,
         name: "kafka-cluster".to_owned(),
@@ -288,19 +295,19 @@ fn super_users_may_do_what_is_forbidden() {
         operation: Operation::All,
         permission: Permission::Deny,
     };
-    let (acls, root) = (acls(&[rule]), Principal::user("root"));
-    let asker = Asker {
+    let (acls, root) = (acls(&[acl]), Principal::user("root"));
+    let context = AuthContext {
         principal: &root,
         host: [127, 0, 0, 1].into(),
     };
-    let ruling = authorizer(false).rule(
+    let result = authorizer(false).authorize(
         &acls,
-        asker,
+        context,
         Operation::Alter,
         ResourceType::Cluster,
         "kafka-cluster",
     );
-    assert_eq!(ruling, Ruling::SuperUser);
+    assert_eq!(result, AuthorizationResult::SuperUser);
 }
 
 #[test]
@@ -324,7 +331,7 @@ fn hosts_are_addresses_ranges_or_names() {
         ("::ffff:10.0.0.0/104", Malformed),
     ];
     for (host, kind) in hosts {
-        assert_eq!(HostKind::of(host), kind, "{host}");
+        assert_eq!(HostKind::classify(host), kind, "{host}");
     }
 }
 

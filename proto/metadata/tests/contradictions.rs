@@ -5,7 +5,7 @@ use ids::*;
 use metadata::access::{Acl, Operation, PatternType, Permission, ResourceType};
 use metadata::image::{Image, Partition};
 use metadata::record::*;
-use metadata::replay::Contradiction;
+use metadata::replay::ReplayErrorKind;
 
 const TOPIC: TopicId = TopicId(Uuid(7));
 
@@ -20,11 +20,11 @@ fn state() -> Partition {
     Partition {
         replicas: vec![BrokerId(1), BrokerId(2)],
         directories: vec![DirectoryId::UNASSIGNED; 2],
-        in_sync: vec![BrokerId(1)],
-        eligible: vec![BrokerId(2)],
+        isr: vec![BrokerId(1)],
+        elr: vec![BrokerId(2)],
         last_known_leader: None,
-        adding: vec![],
-        removing: vec![],
+        adding_replicas: vec![],
+        removing_replicas: vec![],
         leader: Some(BrokerId(1)),
         recovery: LeaderRecovery::Recovered,
         leader_epoch: LeaderEpoch(5),
@@ -71,34 +71,34 @@ fn image() -> Image {
     image
 }
 
-fn contradiction(record: Record) -> Contradiction {
+fn replay_error(record: Record) -> ReplayErrorKind {
     let mut image = image();
     let before = image.clone();
     let error = image.replay(&record).unwrap_err();
     assert_eq!(image, before, "the image stays as it was");
     assert_eq!(error.offset, MetadataOffset(5));
-    error.contradiction
+    error.kind
 }
 
 #[test]
 fn a_registration_keeps_or_raises_its_epoch_and_never_runs_ahead() {
-    let out_of_order = |given: i64| Contradiction::BrokerEpochOutOfOrder {
+    let out_of_order = |given: i64| ReplayErrorKind::BrokerEpochOutOfOrder {
         broker: BrokerId(1),
-        held: Some(BrokerEpoch(1)),
+        current: Some(BrokerEpoch(1)),
         given: BrokerEpoch(given),
     };
     assert_eq!(
-        contradiction(registered(1, 12)),
+        replay_error(registered(1, 12)),
         out_of_order(1),
         "a new incarnation"
     );
     assert_eq!(
-        contradiction(registered(2, 11)),
+        replay_error(registered(2, 11)),
         out_of_order(2),
         "the same incarnation"
     );
     assert_eq!(
-        contradiction(registered(6, 12)),
+        replay_error(registered(6, 12)),
         out_of_order(6),
         "past its own offset"
     );
@@ -118,15 +118,15 @@ fn a_change_of_a_registration_names_the_incarnation() {
         })
     };
     assert_eq!(
-        contradiction(change(2, 1)),
-        Contradiction::UnknownBroker(BrokerId(2))
+        replay_error(change(2, 1)),
+        ReplayErrorKind::UnknownBroker(BrokerId(2))
     );
-    let other = Contradiction::OtherBrokerEpoch {
+    let other = ReplayErrorKind::BrokerEpochMismatch {
         broker: BrokerId(1),
-        held: BrokerEpoch(1),
+        current: BrokerEpoch(1),
         given: BrokerEpoch(3),
     };
-    assert_eq!(contradiction(change(1, 3)), other);
+    assert_eq!(replay_error(change(1, 3)), other);
 }
 
 #[test]
@@ -135,12 +135,9 @@ fn names_and_ids_of_topics_are_taken_once() {
         topic,
         name: name.to_owned(),
     };
-    let taken = |name: &str| Contradiction::TopicExists(name.to_owned());
-    assert_eq!(contradiction(created(TOPIC, "other")), taken("other"));
-    assert_eq!(
-        contradiction(created(TopicId(Uuid(8)), "orders")),
-        taken("orders")
-    );
+    let taken = |name: &str| ReplayErrorKind::TopicExists(name.to_owned());
+    assert_eq!(replay_error(created(TOPIC, "other")), taken("other"));
+    assert_eq!(replay_error(created(TopicId(Uuid(8)), "orders")), taken("orders"));
 }
 
 #[test]
@@ -151,58 +148,58 @@ fn partitions_are_dense_and_known() {
             state: state(),
         })
     };
-    let out_of_order = |given| Contradiction::PartitionOutOfOrder {
+    let out_of_order = |given| ReplayErrorKind::PartitionOutOfOrder {
         expected: PartitionIndex(1),
         given: PartitionIndex(given),
     };
-    assert_eq!(contradiction(created(0)), out_of_order(0));
-    assert_eq!(contradiction(created(2)), out_of_order(2));
-    let changed = Record::PartitionChanged(PartitionChanged::of(partition(4)));
+    assert_eq!(replay_error(created(0)), out_of_order(0));
+    assert_eq!(replay_error(created(2)), out_of_order(2));
+    let changed = Record::PartitionChanged(PartitionChanged::new(partition(4)));
     assert_eq!(
-        contradiction(changed),
-        Contradiction::UnknownPartition(partition(4))
+        replay_error(changed),
+        ReplayErrorKind::UnknownPartition(partition(4))
     );
 }
 
 #[test]
 fn a_partition_that_breaks_a_law_is_refused() {
-    let law = |change: PartitionChanged| match contradiction(Record::PartitionChanged(change)) {
-        Contradiction::UnlawfulPartition { law, .. } => law,
+    let invariant = |change: PartitionChanged| match replay_error(Record::PartitionChanged(change)) {
+        ReplayErrorKind::InvalidPartition { invariant, .. } => invariant,
         other => panic!("{other}"),
     };
-    let of = || PartitionChanged::of(partition(0));
+    let of = || PartitionChanged::new(partition(0));
     let ids = |ids: &[i32]| Some(ids.iter().map(|id| BrokerId(*id)).collect::<Vec<_>>());
     let to = |id| Some(LeaderChange::To(BrokerId(id)));
     assert_eq!(
-        law(PartitionChanged {
+        invariant(PartitionChanged {
             leader: to(2),
             ..of()
         }),
         "the leader is in sync"
     );
     assert_eq!(
-        law(PartitionChanged {
-            in_sync: ids(&[1, 2]),
+        invariant(PartitionChanged {
+            isr: ids(&[1, 2]),
             ..of()
         }),
         "no replica is in sync and merely eligible"
     );
     assert_eq!(
-        law(PartitionChanged {
-            in_sync: ids(&[1, 3]),
+        invariant(PartitionChanged {
+            isr: ids(&[1, 3]),
             ..of()
         }),
         "in-sync replicas are replicas"
     );
     assert_eq!(
-        law(PartitionChanged {
+        invariant(PartitionChanged {
             replicas: ids(&[1, 2, 3]),
             ..of()
         }),
         "there is one directory per replica"
     );
     assert_eq!(
-        law(PartitionChanged {
+        invariant(PartitionChanged {
             replicas: ids(&[1, 1]),
             ..of()
         }),
@@ -216,12 +213,12 @@ fn leaders_count_up_and_so_do_changes() {
     let change = |leader| {
         Record::PartitionChanged(PartitionChanged {
             leader,
-            ..PartitionChanged::of(partition(0))
+            ..PartitionChanged::new(partition(0))
         })
     };
     let epochs = |image: &Image| {
-        let held = image.partition(partition(0)).unwrap();
-        (held.leader_epoch.0, held.epoch.0)
+        let existing = image.partition(partition(0)).unwrap();
+        (existing.leader_epoch.0, existing.epoch.0)
     };
     image.replay(&change(None)).unwrap();
     assert_eq!(epochs(&image), (5, 11), "a change without a leader");
@@ -240,17 +237,17 @@ fn producer_ids_never_go_back() {
         broker_epoch: BrokerEpoch(1),
         next: ProducerId(next),
     };
-    let out_of_order = |given| Contradiction::ProducerIdsOutOfOrder {
-        held: ProducerId(1000),
+    let out_of_order = |given| ReplayErrorKind::ProducerIdsOutOfOrder {
+        current: ProducerId(1000),
         given: ProducerId(given),
     };
-    assert_eq!(contradiction(allocated(1000)), out_of_order(1000));
-    assert_eq!(contradiction(allocated(5)), out_of_order(5));
+    assert_eq!(replay_error(allocated(1000)), out_of_order(1000));
+    assert_eq!(replay_error(allocated(5)), out_of_order(5));
 }
 
 #[test]
 fn a_level_that_this_build_cannot_run_stops_replay() {
-    let unsupported = |name: &str, level| Contradiction::UnsupportedFeature {
+    let unsupported = |name: &str, level| ReplayErrorKind::UnsupportedFeature {
         name: name.to_owned(),
         level,
     };
@@ -259,11 +256,11 @@ fn a_level_that_this_build_cannot_run_stops_replay() {
         level,
     };
     assert_eq!(
-        contradiction(set("metadata.version", 34)),
+        replay_error(set("metadata.version", 34)),
         unsupported("metadata.version", 34)
     );
     assert_eq!(
-        contradiction(set("flying.version", 1)),
+        replay_error(set("flying.version", 1)),
         unsupported("flying.version", 1)
     );
 }
@@ -282,10 +279,7 @@ fn configuration_of_a_topic_goes_with_it() {
     image.replay(&Record::TopicDeleted { topic: TOPIC }).unwrap();
     assert_eq!(image.config(&resource, "retention.ms"), None);
     let error = image.replay(&set).unwrap_err();
-    assert_eq!(
-        error.contradiction,
-        Contradiction::UnknownTopicName("orders".to_owned())
-    );
+    assert_eq!(error.kind, ReplayErrorKind::UnknownTopicName("orders".to_owned()));
 }
 
 #[test]
@@ -297,10 +291,10 @@ fn clearing_eligible_replicas_counts_as_a_change_where_there_were_any() {
     image
         .replay(&Record::EligibleReplicasCleared { topic: Some(TOPIC) })
         .unwrap();
-    let held = image.partition(partition(0)).unwrap();
-    assert!(held.eligible.is_empty());
-    assert_eq!(held.epoch, PartitionEpoch(11), "once only");
-    assert_eq!(held.leader_epoch, LeaderEpoch(5));
+    let existing = image.partition(partition(0)).unwrap();
+    assert!(existing.elr.is_empty());
+    assert_eq!(existing.epoch, PartitionEpoch(11), "once only");
+    assert_eq!(existing.leader_epoch, LeaderEpoch(5));
 }
 
 /// A minimum that was altered while the only broker with the data was stopped in order left its partition without anybody
@@ -308,10 +302,10 @@ fn clearing_eligible_replicas_counts_as_a_change_where_there_were_any() {
 #[test]
 fn a_partition_without_in_sync_replicas_keeps_those_who_may_lead_it() {
     let mut image = image();
-    let mut left = PartitionChanged::of(partition(0));
-    left.in_sync = Some(vec![]);
+    let mut left = PartitionChanged::new(partition(0));
+    left.isr = Some(vec![]);
     left.leader = Some(LeaderChange::Nobody);
-    left.eligible = Some(vec![BrokerId(1), BrokerId(2)]);
+    left.elr = Some(vec![BrokerId(1), BrokerId(2)]);
     left.last_known_leader = Some(Some(BrokerId(1)));
     image.replay(&Record::PartitionChanged(left)).unwrap();
     let before = image.partition(partition(0)).unwrap().clone();
@@ -325,7 +319,7 @@ fn a_partition_without_in_sync_replicas_keeps_those_who_may_lead_it() {
 
 #[test]
 fn a_rule_is_added_once_and_removed_once() {
-    let rule = Acl {
+    let acl = Acl {
         resource_type: ResourceType::Topic,
         pattern_type: PatternType::Literal,
         name: "orders".to_owned(),
@@ -334,15 +328,12 @@ fn a_rule_is_added_once_and_removed_once() {
         operation: Operation::Read,
         permission: Permission::Allow,
     };
-    let (added, removed) = (Record::AclAdded(rule.clone()), Record::AclRemoved(rule));
-    assert_eq!(contradiction(removed.clone()), Contradiction::UnknownAcl);
+    let (added, removed) = (Record::AclAdded(acl.clone()), Record::AclRemoved(acl));
+    assert_eq!(replay_error(removed.clone()), ReplayErrorKind::UnknownAcl);
 
     let mut image = image();
     image.replay(&added).unwrap();
-    assert_eq!(
-        image.replay(&added).unwrap_err().contradiction,
-        Contradiction::AclExists
-    );
+    assert_eq!(image.replay(&added).unwrap_err().kind, ReplayErrorKind::AclExists);
     image.replay(&removed).unwrap();
-    assert!(image.access.acls.is_empty());
+    assert!(image.security.acls.is_empty());
 }

@@ -10,12 +10,12 @@ use metadata::access::{
     ScramCredential, ScramMechanism,
 };
 use metadata::batch::{MetadataBatch, Provenance};
-use metadata::delta::{Delta, Touched};
-use metadata::dump::dump;
+use metadata::delta::{ChangedKeys, Delta};
+use metadata::dump::snapshot_records;
 use metadata::feature;
 use metadata::image::{Image, Partition};
 use metadata::record::*;
-use metadata::replay::{Application, Skip};
+use metadata::replay::{ReplayOutcome, SkipReason};
 use proptest::prelude::*;
 
 /// One step of a history: small numbers that the present image turns into a record that fits.
@@ -42,9 +42,9 @@ fn record(image: &Image, choice: Choice) -> Record {
     let Choice { kind, a, b, c } = choice;
     let brokers: Vec<BrokerId> = image.brokers.keys().copied().collect();
     let topics: Vec<TopicId> = image.topics.keys().copied().collect();
-    let made = match kind % 20 {
+    let generated = match kind % 20 {
         0 | 1 => Some(registered(image, BrokerId(i32::from(a % 5)), b)),
-        2 | 3 => pick(&brokers, a).map(|broker| standing(image, broker, b)),
+        2 | 3 => pick(&brokers, a).map(|broker| registration_changed(image, broker, b)),
         4 => pick(&brokers, a)
             .filter(|_| c.is_multiple_of(4))
             .map(|broker| Record::BrokerUnregistered {
@@ -72,13 +72,13 @@ fn record(image: &Image, choice: Choice) -> Record {
             topic: pick(&topics, a).filter(|_| b.is_multiple_of(2)),
         }),
     };
-    made.unwrap_or(Record::NoOp)
+    generated.unwrap_or(Record::NoOp)
 }
 
 fn registered(image: &Image, broker: BrokerId, b: u8) -> Record {
-    let held = image.brokers.get(&broker);
-    let (epoch, incarnation) = match held {
-        Some(held) if b.is_multiple_of(3) => (held.epoch, held.incarnation),
+    let existing = image.brokers.get(&broker);
+    let (epoch, incarnation) = match existing {
+        Some(existing) if b.is_multiple_of(3) => (existing.epoch, existing.incarnation),
         _ => (
             BrokerEpoch(image.next_offset.0),
             IncarnationId(Uuid(u128::try_from(image.next_offset.0).unwrap() + 1)),
@@ -87,12 +87,12 @@ fn registered(image: &Image, broker: BrokerId, b: u8) -> Record {
     Record::BrokerRegistered(BrokerRegistered {
         broker,
         epoch,
-        registered_at: held
-            .filter(|held| held.epoch == epoch)
-            .map(|held| held.registered_at),
+        registered_at: existing
+            .filter(|existing| existing.epoch == epoch)
+            .map(|existing| existing.registered_at),
         incarnation,
         endpoints: vec![],
-        features: feature::served(),
+        features: feature::supported_features(),
         rack: b.is_multiple_of(2).then(|| "a".to_owned()),
         directories: vec![DirectoryId(Uuid(500 + u128::from(b)))],
         fenced: true,
@@ -100,7 +100,7 @@ fn registered(image: &Image, broker: BrokerId, b: u8) -> Record {
     })
 }
 
-fn standing(image: &Image, broker: BrokerId, b: u8) -> Record {
+fn registration_changed(image: &Image, broker: BrokerId, b: u8) -> Record {
     let bit = |at: u8| b & (1 << at) != 0;
     Record::BrokerRegistrationChanged(BrokerRegistrationChanged {
         broker,
@@ -132,7 +132,7 @@ fn subset(of: &[BrokerId], bits: u8) -> Vec<BrokerId> {
 fn partition_created(image: &Image, topic: TopicId, b: u8, c: u8) -> Record {
     let all: Vec<BrokerId> = (0..5).map(BrokerId).collect();
     let replicas = subset(&all, b | 1);
-    let in_sync = subset(&replicas, c);
+    let isr = subset(&replicas, c);
     Record::PartitionCreated(PartitionCreated {
         partition: PartitionId {
             topic,
@@ -140,13 +140,13 @@ fn partition_created(image: &Image, topic: TopicId, b: u8, c: u8) -> Record {
         },
         state: Partition {
             directories: vec![DirectoryId::UNASSIGNED; replicas.len()],
-            leader: in_sync.first().copied(),
-            in_sync,
+            leader: isr.first().copied(),
+            isr,
             replicas,
-            eligible: vec![],
+            elr: vec![],
             last_known_leader: None,
-            adding: vec![],
-            removing: vec![],
+            adding_replicas: vec![],
+            removing_replicas: vec![],
             recovery: LeaderRecovery::Recovered,
             leader_epoch: LeaderEpoch(0),
             epoch: PartitionEpoch(0),
@@ -158,22 +158,22 @@ fn partition_changed(image: &Image, topic: TopicId, b: u8, c: u8) -> Option<Reco
     let partitions = &image.topics[&topic].partitions;
     let indexes: Vec<PartitionIndex> = partitions.keys().copied().collect();
     let index = pick(&indexes, b)?;
-    let held = &partitions[&index];
-    let in_sync = subset(&held.replicas, c);
-    let others: Vec<BrokerId> = held
+    let existing = &partitions[&index];
+    let isr = subset(&existing.replicas, c);
+    let others: Vec<BrokerId> = existing
         .replicas
         .iter()
         .copied()
-        .filter(|id| !in_sync.contains(id))
+        .filter(|id| !isr.contains(id))
         .collect();
-    let leader = pick(&in_sync, b >> 4);
+    let leader = pick(&isr, b >> 4);
     Some(Record::PartitionChanged(PartitionChanged {
         leader: Some(leader.map_or(LeaderChange::Nobody, LeaderChange::To)),
-        eligible: Some(subset(&others, b)),
-        last_known_leader: leader.is_none().then_some(held.leader),
-        in_sync: Some(in_sync),
+        elr: Some(subset(&others, b)),
+        last_known_leader: leader.is_none().then_some(existing.leader),
+        isr: Some(isr),
         recovery: c.is_multiple_of(7).then_some(LeaderRecovery::Recovering),
-        ..PartitionChanged::of(PartitionId { topic, index })
+        ..PartitionChanged::new(PartitionId { topic, index })
     }))
 }
 
@@ -217,7 +217,7 @@ fn acl_changed(image: &Image, a: u8, b: u8, c: u8) -> Record {
         operation: pick(Operation::ALL, c % 4).unwrap(),
         permission: Permission::Allow,
     };
-    match image.access.acls.contains(&acl) {
+    match image.security.acls.contains(&acl) {
         true => Record::AclRemoved(acl),
         false => Record::AclAdded(acl),
     }
@@ -288,7 +288,7 @@ fn batches(records: &[Record], cuts: &[u8], term: Term) -> Vec<MetadataBatch> {
 }
 
 /// What must hold in every image.
-fn sound(image: &Image) {
+fn check_invariants(image: &Image) {
     let mut led = BTreeSet::new();
     let mut leaderless = BTreeSet::new();
     for (id, topic) in &image.topics {
@@ -299,11 +299,11 @@ fn sound(image: &Image) {
         );
         for (position, (index, partition)) in (0..).zip(&topic.partitions) {
             assert_eq!(index.0, position, "partitions are dense");
-            let overlap = partition.in_sync.iter().any(|id| partition.eligible.contains(id));
+            let overlap = partition.isr.iter().any(|id| partition.elr.contains(id));
             assert!(!overlap, "nobody is in sync and merely eligible");
             let leads = partition
                 .leader
-                .is_none_or(|leader| partition.in_sync.contains(&leader));
+                .is_none_or(|leader| partition.isr.contains(&leader));
             assert!(leads, "the leader is in sync");
             let at = PartitionId {
                 topic: *id,
@@ -317,12 +317,12 @@ fn sound(image: &Image) {
                 let lookup = image.lookup();
                 let holds = |list: &[BrokerId]| list.contains(&broker);
                 assert_eq!(
-                    lookup.in_sync_on(broker).any(|it| it == at),
-                    holds(&partition.in_sync)
+                    lookup.with_isr_member(broker).any(|it| it == at),
+                    holds(&partition.isr)
                 );
                 assert_eq!(
-                    lookup.eligible_on(broker).any(|it| it == at),
-                    holds(&partition.eligible)
+                    lookup.with_elr_member(broker).any(|it| it == at),
+                    holds(&partition.elr)
                 );
                 assert_eq!(
                     lookup.assigned_to(broker).any(|it| it == at),
@@ -346,9 +346,9 @@ proptest! {
     fn what_is_dumped_comes_back(choices in choices()) {
         let (_, images) = history(&choices);
         let image = images.last().unwrap();
-        let again = Image::from_dump(image.dump_header(), dump(image)).unwrap();
+        let again = Image::from_snapshot(image.snapshot_header(), snapshot_records(image)).unwrap();
         prop_assert_eq!(&again, image);
-        prop_assert!(dump(&again).eq(dump(image)));
+        prop_assert!(snapshot_records(&again).eq(snapshot_records(image)));
     }
 
     #[test]
@@ -357,7 +357,7 @@ proptest! {
         let mut image = Image::default();
         for batch in batches(&records, &cuts, Term(4)) {
             let decoded = MetadataBatch::decode(&batch.encode()).unwrap();
-            prop_assert_eq!(image.apply(&decoded, Term(4)).unwrap(), Application::Applied);
+            prop_assert_eq!(image.apply(&decoded, Term(4)).unwrap(), ReplayOutcome::Applied);
         }
         let mut expected = images.last().unwrap().clone();
         expected.last_term = Term(4);
@@ -381,17 +381,17 @@ proptest! {
         let (records, _) = history(&choices);
         let before = Image::default();
         let mut after = before.clone();
-        let mut touched = Touched::default();
+        let mut touched = ChangedKeys::default();
         for batch in batches(&records, &[7], Term(1)) {
-            after.apply_gathering(&batch, Term(1), &mut touched).unwrap();
+            after.apply_tracked(&batch, Term(1), &mut touched).unwrap();
         }
-        prop_assert_eq!(Delta::gathered(&touched, &before, &after), Delta::between(&before, &after));
+        prop_assert_eq!(Delta::from_changed_keys(&touched, &before, &after), Delta::between(&before, &after));
     }
 
     #[test]
     fn every_state_on_the_way_is_sound(choices in choices()) {
         let (_, images) = history(&choices);
-        images.iter().for_each(sound);
+        images.iter().for_each(check_invariants);
     }
 
     #[test]
@@ -404,11 +404,11 @@ proptest! {
         let mut batch = batches(&[Record::NoOp], &[1], Term(2)).remove(0);
         batch.base_offset = MetadataOffset(before.next_offset.0 + shift);
         let mut image = before.clone();
-        let expected = Skip::OtherOffset { held: before.next_offset, given: batch.base_offset };
-        prop_assert_eq!(image.apply(&batch, Term(2)).unwrap(), Application::Skipped(expected));
+        let expected = SkipReason::OtherOffset { held: before.next_offset, given: batch.base_offset };
+        prop_assert_eq!(image.apply(&batch, Term(2)).unwrap(), ReplayOutcome::Skipped(expected));
         batch.base_offset = before.next_offset;
-        let expected = Skip::OtherTerm { entry: Term(3), decided: Term(2) };
-        prop_assert_eq!(image.apply(&batch, Term(3)).unwrap(), Application::Skipped(expected));
+        let expected = SkipReason::OtherTerm { entry: Term(3), decided: Term(2) };
+        prop_assert_eq!(image.apply(&batch, Term(3)).unwrap(), ReplayOutcome::Skipped(expected));
         prop_assert_eq!(&image, before);
     }
 

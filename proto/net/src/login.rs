@@ -186,9 +186,13 @@ async fn judged(
     mut exchange: Exchange,
 ) -> io::Result<Result<(Vec<u8>, Entered), Refusal>> {
     let clock = OsClock::new();
-    let configured = server.settings().sessions.get(&exchange.mechanism()).copied();
+    let configured = server
+        .settings()
+        .session_lifetimes
+        .get(&exchange.mechanism())
+        .copied();
     loop {
-        let token = read(stream, server.settings().token_bytes_max).await?;
+        let token = read(stream, server.settings().receive_bytes_max).await?;
         match exchange.answer(&token, clock.wall()) {
             Answer::GoOn(challenge) => answer(stream, GO_ON, &challenge).await?,
             Answer::LoggedIn(last, LoggedIn { principal, ends }) => {

@@ -4,7 +4,7 @@ use std::io;
 use std::slice;
 use std::sync::{Arc, OnceLock};
 
-use metadata::config::{LoginSettings, LoginWith, TlsSettings};
+use metadata::config::{SaslClientSettings, SaslCredentials, TlsSettings};
 use metadata::principal::Principal;
 use rustls::pki_types::CertificateDer;
 use sasl::{Fetch, Login, Server};
@@ -48,10 +48,10 @@ impl Nodes {
 
     /// This node logs in there. What a certificate says of who somebody is counts no more.
     #[must_use]
-    pub fn with_login(self, settings: &LoginSettings, fetch: &Fetch) -> Nodes {
-        let own_user = match &settings.with {
-            LoginWith::Password { user, .. } => Some(Principal::user(user)),
-            LoginWith::Token(_) => None,
+    pub fn with_login(self, settings: &SaslClientSettings, fetch: &Fetch) -> Nodes {
+        let own_user = match &settings.credentials {
+            SaslCredentials::Password { user, .. } => Some(Principal::user(user)),
+            SaslCredentials::Token(_) => None,
         };
         Nodes {
             login: Some(Login::open(settings, fetch)),

@@ -39,10 +39,10 @@ impl Authority {
             client_auth: ClientAuth::Required,
             versions: versions.to_vec(),
             cipher_suites: Vec::new(),
-            checks_host_name: true,
+            verify_hostname: true,
             principal_mapping_rules: "DEFAULT".to_owned(),
-            allows_other_subject: false,
-            allows_other_names: false,
+            allow_dn_changes: false,
+            allow_san_changes: false,
         };
         Nodes::open(
             &settings,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::access::{ScramCredential, ScramMechanism};
-use metadata::config::{LoginSettings, LoginWith, SaslMechanism, SaslSettings, Secret};
+use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
 use metadata::principal::Principal;
 use net::{Called, Gate, Listener, Nodes, Stream, TurnedAway};
 use proptest::prelude::*;
@@ -39,13 +39,13 @@ fn gate() -> Gate {
 fn gate_for(sessions: BTreeMap<SaslMechanism, Duration>) -> Gate {
     let password = || Secret::new("secret");
     let users = ["node", "own", "shop"].map(|name| (name.to_owned(), password()));
-    let settings = SaslSettings {
+    let settings = SaslServerSettings {
         prefix: String::new(),
         mechanisms: vec![SaslMechanism::Plain, SCRAM],
         plain_users: BTreeMap::from(users),
-        tokens: None,
-        sessions,
-        token_bytes_max: 1024,
+        oauth: None,
+        session_lifetimes: sessions,
+        receive_bytes_max: 1024,
         failure_delay: Duration::ZERO,
     };
     let server = Server::open(&settings, Arc::new(Everybody), &fetch()).unwrap();
@@ -54,9 +54,9 @@ fn gate_for(sessions: BTreeMap<SaslMechanism, Duration>) -> Gate {
 }
 
 fn caller(user: &str, password: &str, mechanism: SaslMechanism) -> Nodes {
-    let login = LoginSettings {
+    let login = SaslClientSettings {
         mechanism,
-        with: LoginWith::Password {
+        credentials: SaslCredentials::Password {
             user: user.to_owned(),
             password: Secret::new(password),
         },

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::config::TokenSettings;
+use metadata::config::JwtSettings;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -32,7 +32,7 @@ pub(crate) struct Keeper {
 
 impl Keeper {
     /// Begins to fetch. Must be called where tokio runs.
-    pub(crate) fn new(settings: &TokenSettings, fetch: &Fetch) -> Keeper {
+    pub(crate) fn new(settings: &JwtSettings, fetch: &Fetch) -> Keeper {
         let (into, held) = watch::channel(Err("the keys have not come yet".to_owned()));
         let hurry = Arc::new(Notify::new());
         let mut fetching = JoinSet::new();
@@ -60,9 +60,9 @@ impl Keeper {
     }
 }
 
-async fn keep(into: watch::Sender<Held>, hurry: Arc<Notify>, settings: TokenSettings, fetch: Fetch) {
+async fn keep(into: watch::Sender<Held>, hurry: Arc<Notify>, settings: JwtSettings, fetch: Fetch) {
     let wanted = Wanted {
-        url: settings.keys_url.clone(),
+        url: settings.jwks_url.clone(),
         tls: settings.tls.clone(),
         basic: None,
         form: None,
@@ -120,9 +120,9 @@ mod tests {
     const KEYS: &str = r#"{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"one","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#;
     const HOUR: Duration = Duration::from_secs(3_600);
 
-    fn settings() -> TokenSettings {
-        TokenSettings {
-            keys_url: "http://issuer/keys".to_owned(),
+    fn settings() -> JwtSettings {
+        JwtSettings {
+            jwks_url: "http://issuer/keys".to_owned(),
             tls: None,
             audiences: Vec::new(),
             issuer: None,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use host::{Entropy as _, OsEntropy, WallMs};
 use metadata::access::{ScramCredential, ScramMechanism};
-use metadata::config::{SaslMechanism, SaslSettings, TokenSettings};
+use metadata::config::{JwtSettings, SaslMechanism, SaslServerSettings};
 
 use crate::fetch::Fetch;
 use crate::keeper::Keeper;
@@ -21,26 +21,26 @@ pub trait Credentials: Send + Sync {
 
 /// All of it.
 pub(crate) struct Known {
-    pub(crate) settings: SaslSettings,
+    pub(crate) settings: SaslServerSettings,
     credentials: Arc<dyn Credentials>,
     /// Behind what unknown users are asked.
     secret: [u8; 32],
-    tokens: Option<(TokenSettings, Keeper)>,
+    tokens: Option<(JwtSettings, Keeper)>,
 }
 
 impl Known {
     /// Gets ready. Keys are fetched from now on.
     pub(crate) fn open(
-        settings: &SaslSettings,
+        settings: &SaslServerSettings,
         credentials: Arc<dyn Credentials>,
         fetch: &Fetch,
     ) -> Result<Known, SaslError> {
         let takes_tokens = settings.mechanisms.contains(&SaslMechanism::OauthBearer);
-        if takes_tokens && settings.tokens.is_none() {
+        if takes_tokens && settings.oauth.is_none() {
             let why = "OAUTHBEARER is enabled without sasl.oauthbearer.jwks.endpoint.url";
             return Err(SaslError(why.to_owned()));
         }
-        let tokens = settings.tokens.as_ref().filter(|_| takes_tokens);
+        let tokens = settings.oauth.as_ref().filter(|_| takes_tokens);
         let mut secret = [0; 32];
         OsEntropy.fill(&mut secret);
         Ok(Known {

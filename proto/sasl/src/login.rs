@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use host::{OsClock, OsEntropy};
-use metadata::config::{LoginSettings, LoginWith, SaslMechanism, Secret};
+use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
 
 use crate::fetch::Fetch;
 use crate::keys::random_text;
@@ -34,16 +34,16 @@ impl fmt::Debug for Login {
 
 impl Login {
     /// Gets ready.
-    pub fn open(settings: &LoginSettings, fetch: &Fetch) -> Arc<Login> {
-        let with = match settings.with.clone() {
-            LoginWith::Password { user, password } => match settings.mechanism {
+    pub fn open(settings: &SaslClientSettings, fetch: &Fetch) -> Arc<Login> {
+        let with = match settings.credentials.clone() {
+            SaslCredentials::Password { user, password } => match settings.mechanism {
                 SaslMechanism::Scram(mechanism) => With::Scram {
                     user,
                     password: Password::new(mechanism, &password),
                 },
                 _ => With::Plain { user, password },
             },
-            LoginWith::Token(source) => {
+            SaslCredentials::Token(source) => {
                 let tokens = Tokens::new(&source, fetch, Arc::new(OsClock::new()));
                 With::Token(Box::new(tokens))
             }

@@ -5,7 +5,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use metadata::config::{SaslMechanism, SaslSettings};
+use metadata::config::{SaslMechanism, SaslServerSettings};
 
 use crate::SaslError;
 use crate::exchange::Exchange;
@@ -30,7 +30,7 @@ impl Server {
     /// # Errors
     /// When OAUTHBEARER is enabled and nothing says how tokens are checked.
     pub fn open(
-        settings: &SaslSettings,
+        settings: &SaslServerSettings,
         credentials: Arc<dyn Credentials>,
         fetch: &Fetch,
     ) -> Result<Arc<Server>, SaslError> {
@@ -39,7 +39,7 @@ impl Server {
     }
 
     /// What it was told.
-    pub fn settings(&self) -> &SaslSettings {
+    pub fn settings(&self) -> &SaslServerSettings {
         &self.0.settings
     }
 
@@ -54,7 +54,7 @@ impl Server {
     }
 
     fn begin_for(&self, mechanism: &str, purpose: &'static str) -> Option<Exchange> {
-        let mechanism = SaslMechanism::named(mechanism)?;
+        let mechanism = SaslMechanism::from_name(mechanism)?;
         let is_enabled = self.0.settings.mechanisms.contains(&mechanism);
         is_enabled.then(|| Exchange::new(Arc::clone(&self.0), mechanism, purpose))
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use host::{Clock, WallMs};
-use metadata::config::{Secret, TokenSource};
+use metadata::config::{Secret, TokenEndpoint};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -38,8 +38,8 @@ struct Held {
 }
 
 impl Tokens {
-    pub(crate) fn new(source: &TokenSource, fetch: &Fetch, clock: Arc<dyn Clock>) -> Tokens {
-        let basic = source.client.as_ref().map(|(id, secret)| {
+    pub(crate) fn new(source: &TokenEndpoint, fetch: &Fetch, clock: Arc<dyn Clock>) -> Tokens {
+        let basic = source.client_credentials.as_ref().map(|(id, secret)| {
             let both = format!("{id}:{}", secret.reveal());
             Secret::new(BASE64_STANDARD.encode(both))
         });
@@ -137,11 +137,11 @@ mod tests {
 
     const BEGAN: i64 = 1_800_000_000;
 
-    fn source(url: &str) -> TokenSource {
-        TokenSource {
+    fn source(url: &str) -> TokenEndpoint {
+        TokenEndpoint {
             url: url.to_owned(),
             tls: None,
-            client: Some(("broker 1".to_owned(), Secret::new("s3cret"))),
+            client_credentials: Some(("broker 1".to_owned(), Secret::new("s3cret"))),
             scope: Some("kafka write&read".to_owned()),
         }
     }

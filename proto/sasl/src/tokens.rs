@@ -4,7 +4,7 @@
 
 use host::WallMs;
 use jsonwebtoken::{AlgorithmFamily, Header, Validation};
-use metadata::config::TokenSettings;
+use metadata::config::JwtSettings;
 use serde_json::{Map, Value};
 
 use crate::key_set::KeySet;
@@ -42,12 +42,7 @@ type Claims = Map<String, Value>;
 ///
 /// # Errors
 /// Why it is not good.
-pub(crate) fn judge(
-    token: &str,
-    keys: &KeySet,
-    settings: &TokenSettings,
-    now: WallMs,
-) -> Result<Bearer, Bad> {
+pub(crate) fn judge(token: &str, keys: &KeySet, settings: &JwtSettings, now: WallMs) -> Result<Bearer, Bad> {
     let header = jsonwebtoken::decode_header(token);
     let header = header.map_err(|error| {
         Bad::because(format!(
@@ -113,7 +108,7 @@ fn verified(token: &str, header: &Header, keys: &KeySet) -> Result<Claims, Bad> 
 }
 
 /// Whether it is the token's time; gives when that ends.
-fn of_time(claims: &Claims, settings: &TokenSettings, now: WallMs) -> Result<WallMs, String> {
+fn of_time(claims: &Claims, settings: &JwtSettings, now: WallMs) -> Result<WallMs, String> {
     let skew = i64::try_from(settings.clock_skew.as_millis()).unwrap_or(i64::MAX);
     let ends = time(claims, "exp").ok_or("the token does not say when it ends (exp)")?;
     if ends.0.saturating_add(skew) <= now.0 {
@@ -130,7 +125,7 @@ fn of_time(claims: &Claims, settings: &TokenSettings, now: WallMs) -> Result<Wal
 }
 
 /// Whether the token is made by whom, for whom and for what it should be.
-fn of_purpose(claims: &Claims, settings: &TokenSettings) -> Result<(), String> {
+fn of_purpose(claims: &Claims, settings: &JwtSettings) -> Result<(), String> {
     if let Some(issuer) = &settings.issuer
         && text(claims, "iss") != Some(issuer)
     {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use host::WallMs;
 use metadata::access::{ScramCredential, ScramCredentials, ScramMechanism};
-use metadata::config::{LoginSettings, LoginWith, SaslMechanism, SaslSettings, Secret};
+use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
 use sasl::{Answer, Credentials, Exchange, Fetch, Login, Refusal, Server};
 
 const NOW: WallMs = WallMs(1_800_000_000_000);
@@ -29,13 +29,13 @@ fn no_fetch() -> Fetch {
 
 /// Knows alice for PLAIN and SCRAM-SHA-256.
 fn server() -> Arc<Server> {
-    let settings = SaslSettings {
+    let settings = SaslServerSettings {
         prefix: String::new(),
         mechanisms: vec![PLAIN, SCRAM_256, SCRAM_512],
         plain_users: BTreeMap::from([("alice".to_owned(), Secret::new("wonder"))]),
-        tokens: None,
-        sessions: BTreeMap::new(),
-        token_bytes_max: 524_288,
+        oauth: None,
+        session_lifetimes: BTreeMap::new(),
+        receive_bytes_max: 524_288,
         failure_delay: Duration::from_millis(100),
     };
     let mut held = ScramCredentials::default();
@@ -45,11 +45,17 @@ fn server() -> Arc<Server> {
 }
 
 fn login(mechanism: SaslMechanism, user: &str, password: &str) -> Arc<Login> {
-    let with = LoginWith::Password {
+    let with = SaslCredentials::Password {
         user: user.to_owned(),
         password: Secret::new(password),
     };
-    Login::open(&LoginSettings { mechanism, with }, &no_fetch())
+    Login::open(
+        &SaslClientSettings {
+            mechanism,
+            credentials: with,
+        },
+        &no_fetch(),
+    )
 }
 
 /// Has somebody log in; gives how it ended and after how many tokens.

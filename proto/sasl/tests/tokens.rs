@@ -10,7 +10,9 @@ use futures::FutureExt as _;
 use host::WallMs;
 use jsonwebtoken::{Algorithm, EncodingKey, Header, encode};
 use metadata::access::{ScramCredential, ScramMechanism};
-use metadata::config::{LoginSettings, LoginWith, SaslMechanism, SaslSettings, TokenSettings, TokenSource};
+use metadata::config::{
+    JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,
+};
 use rcgen::{KeyPair, PKCS_ED25519};
 use sasl::{Answer, Credentials, Fetch, Login, Refusal, Server, Wanted};
 use serde_json::{Value, json};
@@ -59,9 +61,9 @@ impl Issuer {
     }
 }
 
-fn settings() -> TokenSettings {
-    TokenSettings {
-        keys_url: "https://issuer/keys".to_owned(),
+fn settings() -> JwtSettings {
+    JwtSettings {
+        jwks_url: "https://issuer/keys".to_owned(),
         tls: None,
         audiences: vec!["kafka".to_owned(), "streams".to_owned()],
         issuer: Some("https://issuer".to_owned()),
@@ -82,14 +84,14 @@ fn good() -> Value {
     })
 }
 
-async fn server(tokens: TokenSettings, fetch: &Fetch) -> Arc<Server> {
-    let settings = SaslSettings {
+async fn server(tokens: JwtSettings, fetch: &Fetch) -> Arc<Server> {
+    let settings = SaslServerSettings {
         prefix: String::new(),
         mechanisms: vec![SaslMechanism::OauthBearer],
         plain_users: BTreeMap::new(),
-        tokens: Some(tokens),
-        sessions: BTreeMap::new(),
-        token_bytes_max: 524_288,
+        oauth: Some(tokens),
+        session_lifetimes: BTreeMap::new(),
+        receive_bytes_max: 524_288,
         failure_delay: Duration::ZERO,
     };
     let server = Server::open(&settings, Arc::new(Nobody), fetch).unwrap();
@@ -127,13 +129,13 @@ fn show(server: &Arc<Server>, token: &str) -> Result<sasl::LoggedIn, Refusal> {
 }
 
 /// Whoever has a token of the issuer.
-fn by_token() -> LoginSettings {
-    LoginSettings {
+fn by_token() -> SaslClientSettings {
+    SaslClientSettings {
         mechanism: SaslMechanism::OauthBearer,
-        with: LoginWith::Token(TokenSource {
+        credentials: SaslCredentials::Token(TokenEndpoint {
             url: "https://issuer/token".to_owned(),
             tls: None,
-            client: None,
+            client_credentials: None,
             scope: None,
         }),
     }
@@ -214,7 +216,7 @@ async fn each_claim_counts() {
 
 #[tokio::test]
 async fn what_is_not_asked_for_may_be_anything() {
-    let any = TokenSettings {
+    let any = JwtSettings {
         audiences: Vec::new(),
         issuer: None,
         scopes: Vec::new(),

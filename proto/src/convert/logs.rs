@@ -1,7 +1,7 @@
 //! What a broker says of a log.
 
 use ids::{LeaderEpoch, PartitionId};
-use metadata::image::{LogReach, LogReport};
+use metadata::image::{LogEndPosition, LogReport};
 
 use super::{Malformed, partition};
 use crate::v1;
@@ -12,8 +12,8 @@ impl From<(PartitionId, LogReport)> for v1::LogReport {
             topic_id: id.topic.to_string(),
             partition: id.index.0,
             leader_epoch: report.leader_epoch.0,
-            last_epoch: report.reach.last_epoch.map(|epoch| epoch.0),
-            log_end: report.reach.end,
+            last_epoch: report.log_end.last_epoch.map(|epoch| epoch.0),
+            log_end: report.log_end.end_offset,
             committed_end: report.committed_end,
         }
     }
@@ -25,9 +25,9 @@ impl TryFrom<v1::LogReport> for (PartitionId, LogReport) {
     fn try_from(message: v1::LogReport) -> Result<Self, Malformed> {
         let report = LogReport {
             leader_epoch: LeaderEpoch(message.leader_epoch),
-            reach: LogReach {
+            log_end: LogEndPosition {
                 last_epoch: message.last_epoch.map(LeaderEpoch),
-                end: message.log_end,
+                end_offset: message.log_end,
             },
             committed_end: message.committed_end,
         };

@@ -108,7 +108,7 @@ fn client(
 ) -> Result<ClientConfig, TlsError> {
     let verifier = OfServers {
         trust,
-        checks_host_name: settings.checks_host_name,
+        checks_host_name: settings.verify_hostname,
     };
     let builder = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&suites::versions(settings))

@@ -58,14 +58,14 @@ impl Own {
     /// Whoever is known by a certificate stays known by the next one, unless the settings allow the change.
     pub fn may_follow(&self, place: &Place, before: &Own, settings: &TlsSettings) -> Result<(), TlsError> {
         let prefix = &settings.prefix;
-        if self.subject != before.subject && !settings.allows_other_subject {
+        if self.subject != before.subject && !settings.allow_dn_changes {
             return Err(place.wrong(format_args!(
                 "the new certificate is that of {}, not of {}; {prefix}ssl.allow.dn.changes=true allows it",
                 self.subject, before.subject,
             )));
         }
         let lost: Vec<&str> = before.names.difference(&self.names).map(String::as_str).collect();
-        if !lost.is_empty() && !settings.allows_other_names {
+        if !lost.is_empty() && !settings.allow_san_changes {
             return Err(place.wrong(format_args!(
                 "the new certificate lacks {}; {prefix}ssl.allow.san.changes=true allows it",
                 lost.join(", "),

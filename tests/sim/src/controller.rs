@@ -17,9 +17,9 @@ use controller_core::settings::Settings;
 use controller_core::time::Now;
 use ids::{ControllerId, Moment, Term};
 use metadata::batch::{MetadataBatch, Provenance};
-use metadata::dump::{DumpHeader, dump};
+use metadata::dump::{SnapshotHeader, snapshot_records};
 use metadata::image::Image;
-use metadata::replay::Application;
+use metadata::replay::ReplayOutcome;
 
 use crate::fact::{Fact, Grant};
 use crate::marks::Mark;
@@ -204,7 +204,7 @@ impl Controller {
             return;
         };
         match published.application {
-            Application::Applied => {
+            ReplayOutcome::Applied => {
                 let size_bytes = published.bytes.len();
                 self.feed
                     .push(published.batch, size_bytes, Arc::clone(&publication.image));
@@ -214,7 +214,7 @@ impl Controller {
                 }));
                 self.feed_all(at, out);
             }
-            Application::Skipped(_) => out.push(Output::Mark(Mark::BatchSkipped)),
+            ReplayOutcome::Skipped(_) => out.push(Output::Mark(Mark::BatchSkipped)),
         }
     }
 
@@ -286,7 +286,7 @@ impl Controller {
                 next_offset,
                 last_term,
             } => {
-                let position = DumpHeader {
+                let position = SnapshotHeader {
                     next_offset,
                     last_term,
                 };
@@ -388,8 +388,8 @@ fn granted(reply: &Reply) -> Vec<Grant> {
 
 fn say_snapshot(key: StreamKey, image: &Image, out: &mut Vec<Output>) {
     out.push(Output::Mark(Mark::SnapshotFollowed));
-    let records: Vec<_> = dump(image).collect();
-    let header = image.dump_header();
+    let records: Vec<_> = snapshot_records(image).collect();
+    let header = image.snapshot_header();
     let mut pieces: Vec<Vec<_>> = records.chunks(PIECE_RECORDS).map(<[_]>::to_vec).collect();
     if pieces.is_empty() {
         pieces.push(Vec::new());

@@ -10,7 +10,7 @@ use ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, MetadataOffset, Offset, PartitionEpoch,
     PartitionId, Term, TopicId,
 };
-use metadata::image::{Image, LogReach};
+use metadata::image::{Image, LogEndPosition};
 
 use crate::digest::Digest;
 
@@ -136,7 +136,7 @@ pub enum Fact {
         /// Who was elected.
         leader: BrokerId,
         /// As they are on the disks.
-        logs: Vec<(BrokerId, LogReach)>,
+        logs: Vec<(BrokerId, LogEndPosition)>,
     },
     /// A controller's committed image moved.
     Committed {

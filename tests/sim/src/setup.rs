@@ -10,7 +10,7 @@ use controller_core::command::{CreateTopics, NewTopic};
 use controller_core::settings;
 use ids::{BrokerId, ControllerId};
 use metadata::config::{NodeConfig, NodeId, Role, TopicDefaults};
-use metadata::feature::{MILLRACE_VERSION, Ranges, TRANSACTION_VERSION};
+use metadata::feature::{MILLRACE_VERSION, SupportedFeatures, TRANSACTION_VERSION};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 use partition_log::{CleanupPolicy, LogConfig};
@@ -129,15 +129,15 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
             partitions: 1,
             replication_factor: 1,
             auto_create: false,
-            deletable: true,
+            delete_enabled: true,
         },
-        node: Arc::new(NodeConfig::bare(Role::Controller, NodeId(1))),
+        node: Arc::new(NodeConfig::with_defaults(Role::Controller, NodeId(1))),
     }
 }
 
 /// The configuration of a broker.
 #[must_use]
-pub fn broker_config(plan: &Plan, id: i32, levels: Ranges) -> Config {
+pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures) -> Config {
     let controllers = (0..plan.topology.controllers).map(|place| ControllerId(controller_number(place)));
     let log = LogConfig {
         segment_bytes: plan.segment_bytes,

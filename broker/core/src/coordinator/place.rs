@@ -44,7 +44,7 @@ impl Kind {
 /// The partition that a group or a transactional id belongs to, if its topic exists: its leader is the coordinator.
 #[must_use]
 pub fn place_of<'a>(image: &'a Image, kind: Kind, key: &str) -> Option<(PartitionId, &'a Partition)> {
-    let topic = image.topic_named(kind.topic())?;
+    let topic = image.topic_by_name(kind.topic())?;
     let count = i32::try_from(topic.partitions.len()).ok()?;
     let index = PartitionIndex(partition_of(key, count)?);
     let id = PartitionId {

@@ -309,7 +309,7 @@ impl Posts {
         let mut now = BTreeMap::new();
         for (kind, topic) in Kind::ALL
             .into_iter()
-            .filter_map(|kind| Some((kind, image.topic_named(kind.topic())?)))
+            .filter_map(|kind| Some((kind, image.topic_by_name(kind.topic())?)))
         {
             for (index, partition) in &topic.partitions {
                 if partition.leader == Some(me) {

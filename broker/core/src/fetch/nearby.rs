@@ -68,14 +68,14 @@ impl Followers {
         let state = &assignment.state;
         if !assignment.is_led_by_me() {
             // What fell out of sync may get nothing new for long, and a client asks the leader again only after minutes.
-            return state.leader.filter(|_| !state.in_sync.contains(&assignment.me));
+            return state.leader.filter(|_| !state.isr.contains(&assignment.me));
         }
         if from < start.0 || is_near(assignment.me) {
             return None;
         }
         let candidates = state.replicas.iter().filter_map(|id| {
             let last = self.0.get(id)?.last;
-            let serves = state.in_sync.contains(id)
+            let serves = state.isr.contains(id)
                 && assignment.registrations.get(id)?.standing == Standing::Active
                 && last.leader_epoch == state.leader_epoch;
             let holds = last.log_start.0 <= from && from <= last.fetch_offset.0;
@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn nobody_is_sent_to_a_follower_that_is_out_of_sync_leaving_or_not_heard_of() {
-        let shrunk = leading().then(|state| state.in_sync = brokers(&[1, 3]));
+        let shrunk = leading().then(|state| state.isr = brokers(&[1, 3]));
         let leaving = leading().standing(2, Standing::ShuttingDown);
         let elected_again = leading().then(|state| state.leader_epoch = LeaderEpoch(6));
 
@@ -167,7 +167,7 @@ mod tests {
         let following = assignment(2, Some(1), &[1, 2, 3], 1);
         assert_eq!(sent(&following, 5, &[3]), None);
 
-        let put_out = following.then(|state| state.in_sync = brokers(&[1, 3]));
+        let put_out = following.then(|state| state.isr = brokers(&[1, 3]));
         assert_eq!(sent(&put_out, 5, &[2]), Some(1));
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ids::{ControllerId, MetadataOffset, Term};
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
 use metadata::replay::ReplayError;
 
@@ -44,7 +44,7 @@ pub enum Effect {
     /// The history that this broker acted on is not the cluster's: a human must look.
     LineageDiffers {
         /// What was held.
-        held: DumpHeader,
+        held: SnapshotHeader,
     },
     /// This broker cannot go on.
     Stop(Fault),

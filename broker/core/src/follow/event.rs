@@ -2,7 +2,7 @@
 
 use ids::{ControllerId, MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
-use metadata::dump::DumpHeader;
+use metadata::dump::SnapshotHeader;
 use metadata::record::Record;
 
 /// Names one stream; later ones are higher, and what still comes from an earlier one is ignored.
@@ -22,7 +22,7 @@ pub enum Lineage {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Piece {
     /// What the whole stands for.
-    pub header: DumpHeader,
+    pub header: SnapshotHeader,
     /// Records in dump order.
     pub records: Vec<Record>,
     /// Whether more follow.

@@ -1,6 +1,6 @@
 //! Claims about following the metadata, one test each.
 
-use metadata::dump::dump;
+use metadata::dump::snapshot_records;
 use proptest::prelude::*;
 
 use super::*;
@@ -56,11 +56,11 @@ fn published(effects: &[Effect]) -> Vec<(i64, i64)> {
 }
 
 fn snapshot(stream: u64, image: &Image, next_offset: i64, term: u64) -> Vec<Event> {
-    let header = DumpHeader {
+    let header = SnapshotHeader {
         next_offset: MetadataOffset(next_offset),
         last_term: Term(term),
     };
-    let mut records: Vec<Record> = dump(image).collect();
+    let mut records: Vec<Record> = snapshot_records(image).collect();
     let tail = records.split_off(1);
     let piece = |records, place| Event::Snapshot {
         stream: StreamId(stream),
@@ -141,7 +141,7 @@ fn another_lineage_raises_an_alarm_and_no_lower_offset_is_published() {
         let _ = follower.step(noop(1, offset), at(3));
     }
     let _ = follower.step(Event::Closed { stream: StreamId(1) }, at(1000));
-    let held = DumpHeader {
+    let held = SnapshotHeader {
         next_offset: MetadataOffset(5),
         last_term: Term(1),
     };
@@ -258,7 +258,7 @@ fn a_process_acts_on_nothing_before_its_own_registration() {
     effects.extend(follower.step(progress(1, end), at(3)));
     assert_eq!(published(&effects), []);
 
-    let Some(Record::BrokerRegistered(mut registered)) = dump(&before).next() else {
+    let Some(Record::BrokerRegistered(mut registered)) = snapshot_records(&before).next() else {
         panic!("a broker is registered")
     };
     registered.epoch = ids::BrokerEpoch(end);

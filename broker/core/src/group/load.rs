@@ -82,7 +82,7 @@ impl Shard {
     pub(crate) fn identify_topics(&mut self, image: &Image) {
         for ((name, _), value) in self.groups.values_mut().flat_map(|group| &mut group.offsets) {
             value.topic.get_or_insert_with(|| {
-                let named = image.topic_named(name.as_str());
+                let named = image.topic_by_name(name.as_str());
                 named.map_or(TopicId(Uuid::ZERO), |topic| topic.id)
             });
         }

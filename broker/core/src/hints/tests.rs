@@ -64,7 +64,7 @@ fn a_deposed_leader_sends_its_clients_on_at_once() {
 #[test]
 fn a_broker_that_cannot_be_elected_holds_nothing() {
     let image = changed(&with_orders(cluster(3), &[&[1, 2, 3]]), 0, |record| {
-        record.in_sync = Some(vec![BrokerId(1), BrokerId(3)]);
+        record.isr = Some(vec![BrokerId(1), BrokerId(3)]);
     });
     assert!(matches!(
         arrival(&image, partition(0), ME, None, at(0), at(0)),

@@ -65,7 +65,7 @@ fn a_deleted_topic_is_deleted_and_a_moved_replica_stops() {
 
     let moved = changed(&before, 1, |record| {
         record.replicas = Some(brokers(&[2, 3]));
-        record.in_sync = Some(brokers(&[2]));
+        record.isr = Some(brokers(&[2]));
         record.directories = Some(vec![ids::DirectoryId::UNASSIGNED; 2]);
     });
     assert_eq!(actions(&before, &moved), ["stop 1"]);

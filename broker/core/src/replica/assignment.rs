@@ -71,7 +71,10 @@ impl Assignment {
             partition,
             me,
             state: Arc::clone(state),
-            min_in_sync: effective(min, state.replicas.len().saturating_sub(state.adding.len())),
+            min_in_sync: effective(
+                min,
+                state.replicas.len().saturating_sub(state.adding_replicas.len()),
+            ),
             registrations: registrations.collect(),
         })
     }
@@ -97,7 +100,7 @@ pub fn registration(image: &Image, partition: &Partition, broker: BrokerId) -> O
         standing: match (registered.fenced, registered.in_controlled_shutdown) {
             (true, _) => Standing::Fenced,
             (false, true) => Standing::ShuttingDown,
-            (false, false) if !image.replica_is_online(partition, broker) => Standing::DirectoryFailed,
+            (false, false) if !image.is_replica_online(partition, broker) => Standing::DirectoryFailed,
             (false, false) => Standing::Active,
         },
     })

@@ -49,7 +49,7 @@ impl Leading {
         at: Moment,
     ) -> (Self, Vec<Effect>) {
         let mut leading = Self {
-            in_sync: InSync::confirmed(assignment.state.in_sync.clone()),
+            in_sync: InSync::confirmed(assignment.state.isr.clone()),
             partition_epoch: assignment.state.epoch,
             followers: followers(&assignment, at),
             epoch_start: log.end,
@@ -68,7 +68,7 @@ impl Leading {
     /// Leads again under a newer epoch without having followed in between: the log was not touched by anyone else, so
     /// those who wait go on waiting.
     pub(super) fn restarted(&mut self, new: Assignment, at: Moment) -> Vec<Effect> {
-        self.in_sync = InSync::confirmed(new.state.in_sync.clone());
+        self.in_sync = InSync::confirmed(new.state.isr.clone());
         self.partition_epoch = new.state.epoch;
         self.followers = followers(&new, at);
         self.epoch_start = self.log.end;
@@ -105,10 +105,10 @@ impl Leading {
         self.assignment.min_in_sync = new.min_in_sync;
         if newer {
             let before = self.in_sync.members().to_vec();
-            self.in_sync = InSync::confirmed(new.state.in_sync.clone());
+            self.in_sync = InSync::confirmed(new.state.isr.clone());
             self.partition_epoch = new.state.epoch;
             self.keep_followers_of(&new);
-            for broker in before.iter().filter(|id| !new.state.in_sync.contains(id)) {
+            for broker in before.iter().filter(|id| !new.state.isr.contains(id)) {
                 if let Some(progress) = self.followers.get_mut(broker) {
                     progress.put_out();
                 }
@@ -287,7 +287,7 @@ impl Leading {
         let changed = self.in_sync.members() != state.in_sync;
         // The image that tells of this change will not be newer than the answer, and is passed over.
         Arc::make_mut(&mut self.assignment.state)
-            .in_sync
+            .isr
             .clone_from(&state.in_sync);
         self.in_sync = InSync::confirmed(state.in_sync);
         self.partition_epoch = state.epoch;
@@ -485,7 +485,7 @@ fn followers(assignment: &Assignment, at: Moment) -> BTreeMap<BrokerId, Progress
     let others = state.replicas.iter().filter(|broker| **broker != assignment.me);
     others
         .map(|broker| {
-            let in_sync = state.in_sync.contains(broker);
+            let in_sync = state.isr.contains(broker);
             (
                 *broker,
                 if in_sync {

@@ -108,7 +108,7 @@ fn watermark(replica: &Replica) -> i64 {
 /// Broker 3 is out of sync: 1 and 2 are in.
 fn two_of_three(facts: LogFacts, min: usize) -> Replica {
     let at_start = assignment(1, Some(1), &[1, 2, 3], min).then(|state| {
-        state.in_sync = brokers(&[1, 2]);
+        state.isr = brokers(&[1, 2]);
         state.epoch = PartitionEpoch(9);
     });
     Replica::opened(at_start, facts, LAG_MAX, at(0)).0
@@ -401,7 +401,7 @@ fn a_refusal_that_settles_nothing_waits_for_metadata() {
         };
         assert!(leading.in_sync().maximal_contains(BrokerId(3)), "{refusal:?}");
 
-        let newer = same.then(|state| state.in_sync = brokers(&[1, 2, 3]));
+        let newer = same.then(|state| state.isr = brokers(&[1, 2, 3]));
         assert_eq!(
             replica.assigned(newer, at(5)),
             [Effect::InSyncChanged {
@@ -441,7 +441,7 @@ fn an_answer_older_than_the_image_does_not_count() {
     let newer = replica
         .assignment()
         .clone()
-        .then(|state| state.in_sync = brokers(&[1]));
+        .then(|state| state.isr = brokers(&[1]));
     let _ = replica.assigned(newer, at(2));
     assert_eq!(replica.isr_answered(accepted(&[1, 2, 3], 10), at(3)), []);
     assert_eq!(in_sync(&replica), [1]);
@@ -495,7 +495,7 @@ fn a_waiter_whose_in_sync_set_shrinks_goes_on_waiting() {
     let shrunk = replica
         .assignment()
         .clone()
-        .then(|state| state.in_sync = brokers(&[1]));
+        .then(|state| state.isr = brokers(&[1]));
     assert_eq!(
         replica.assigned(shrunk, at(2)),
         [Effect::InSyncChanged {
@@ -521,7 +521,7 @@ fn a_follower_that_the_controller_took_out_is_waited_for_no_longer() {
     let out = replica
         .assignment()
         .clone()
-        .then(|state| state.in_sync = brokers(&[1, 2]));
+        .then(|state| state.isr = brokers(&[1, 2]));
     assert!(replica.assigned(out, at(4)).contains(&moved(12)));
 }
 
@@ -532,7 +532,7 @@ fn a_covered_wait_below_the_minimum_is_told_so() {
     let shrunk = replica
         .assignment()
         .clone()
-        .then(|state| state.in_sync = brokers(&[1]));
+        .then(|state| state.isr = brokers(&[1]));
     let _ = replica.assigned(shrunk, at(2));
     assert_eq!(
         replica.await_replication(ONE, Offset(10)),
@@ -546,7 +546,7 @@ fn what_is_sent_again_and_was_committed_needs_nobody_in_sync() {
     let shrunk = replica
         .assignment()
         .clone()
-        .then(|state| state.in_sync = brokers(&[1]));
+        .then(|state| state.isr = brokers(&[1]));
     let _ = replica.assigned(shrunk, at(2));
 
     let committed = replica.await_replication_again(ONE, Offset(10));
@@ -627,7 +627,7 @@ fn a_new_leadership_restarts_the_fetching() {
         replica.assigned(again.clone(), at(1)),
         [start, Effect::RoleChanged]
     );
-    let shrunk = again.then(|state| state.in_sync = brokers(&[1]));
+    let shrunk = again.then(|state| state.isr = brokers(&[1]));
     assert_eq!(replica.assigned(shrunk.clone(), at(2)), [], "same leadership");
     let leaderless = shrunk.then(|state| state.leader = None);
     assert_eq!(
@@ -764,5 +764,5 @@ fn a_set_that_the_controller_confirms_before_the_image_does_is_the_one_shown() {
     let mut replica = two_of_three(log(40, 40), 2);
     fetched(&mut replica, 3, 40, 40, 1);
     let _ = replica.isr_answered(accepted(&[1, 2, 3], 10), at(2));
-    assert_eq!(replica.assignment().state.in_sync, brokers(&[1, 2, 3]));
+    assert_eq!(replica.assignment().state.isr, brokers(&[1, 2, 3]));
 }

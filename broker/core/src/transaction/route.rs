@@ -26,7 +26,7 @@ pub fn routes(image: &Image, marking: Marking) -> Routes {
         ..Marked::default()
     };
     for partition in marking.partitions {
-        let topic = image.topic_named(partition.0.as_str());
+        let topic = image.topic_by_name(partition.0.as_str());
         let state = topic.and_then(|topic| topic.partitions.get(&PartitionIndex(partition.1)));
         match state.map(|state| state.leader) {
             Some(Some(leader)) => leaders.entry(leader).or_default().push(partition),

@@ -8,7 +8,7 @@ struct Scene {
     witness: Witness,
     now: Moment,
     /// Who does not answer; with silence, the question stays open.
-    away: BTreeMap<i32, Sign>,
+    away: BTreeMap<i32, FailureKind>,
     open: Vec<Neighbour>,
     urgent: Vec<String>,
 }
@@ -34,9 +34,9 @@ impl Scene {
                     testimony,
                     is_urgent: true,
                 } => {
-                    let doubts = testimony.iter().filter_map(|it| Some((it.broker, it.doubt?)));
+                    let doubts = testimony.iter().filter_map(|it| Some((it.broker, it.suspicion?)));
                     let doubts =
-                        doubts.map(|(id, it)| format!("{id} {:?} {}", it.sign, it.lasts.as_millis()));
+                        doubts.map(|(id, it)| format!("{id} {:?} {}", it.kind, it.duration.as_millis()));
                     self.urgent.push(doubts.collect::<Vec<_>>().join(", "));
                 }
                 Effect::Testify { .. } => {}
@@ -51,7 +51,7 @@ impl Scene {
             for neighbour in std::mem::take(&mut self.open) {
                 match self.away.get(&neighbour.0.0) {
                     None => self.step(Event::Answered(neighbour)),
-                    Some(Sign::Silence) => self.open.push(neighbour),
+                    Some(FailureKind::Unresponsive) => self.open.push(neighbour),
                     Some(sign) => self.step(Event::Unanswered(neighbour, *sign)),
                 }
             }
@@ -79,7 +79,7 @@ fn two_on_either_side_are_watched_and_none_that_is_fenced() {
 fn a_silence_is_told_after_a_second_then_often_and_taken_back_at_once() {
     let mut scene = Scene::of(&cluster(3));
     scene.until(100);
-    scene.away.insert(2, Sign::Silence);
+    scene.away.insert(2, FailureKind::Unresponsive);
     assert_eq!(
         scene.until(1400),
         ["2 Silence 1000", "2 Silence 1100", "2 Silence 1200"]
@@ -92,7 +92,7 @@ fn a_silence_is_told_after_a_second_then_often_and_taken_back_at_once() {
 fn a_closed_port_is_told_at_once_and_in_no_hurry_after_a_session_timeout() {
     let mut scene = Scene::of(&cluster(3));
     scene.until(100);
-    scene.away.insert(3, Sign::ClosedPort);
+    scene.away.insert(3, FailureKind::ClosedPort);
     assert_eq!(scene.until(300), ["3 ClosedPort 0", "3 ClosedPort 100"]);
     assert_eq!(scene.until(60_000).last().unwrap(), "3 ClosedPort 8900");
 }
@@ -101,7 +101,7 @@ fn a_closed_port_is_told_at_once_and_in_no_hurry_after_a_session_timeout() {
 #[test]
 fn nothing_is_said_of_one_that_never_answered() {
     let mut scene = Scene::of(&cluster(3));
-    scene.away = BTreeMap::from([(2, Sign::ClosedPort), (3, Sign::Silence)]);
+    scene.away = BTreeMap::from([(2, FailureKind::ClosedPort), (3, FailureKind::Unresponsive)]);
     assert!(scene.until(10_000).is_empty());
     assert!(scene.known().is_empty());
 }
@@ -110,7 +110,7 @@ fn nothing_is_said_of_one_that_never_answered() {
 fn who_stood_still_himself_holds_it_against_nobody() {
     let mut scene = Scene::of(&cluster(3));
     scene.until(100);
-    scene.away.insert(2, Sign::Silence);
+    scene.away.insert(2, FailureKind::Unresponsive);
     scene.until(200);
     scene.now = at(30_000);
     assert!(scene.until(30_400).is_empty());

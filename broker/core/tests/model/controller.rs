@@ -41,11 +41,11 @@ impl Controller {
             state: Partition {
                 replicas: brokers.clone(),
                 directories: vec![DirectoryId::UNASSIGNED; 3],
-                in_sync: brokers.clone(),
-                eligible: Vec::new(),
+                isr: brokers.clone(),
+                elr: Vec::new(),
                 last_known_leader: None,
-                adding: Vec::new(),
-                removing: Vec::new(),
+                adding_replicas: Vec::new(),
+                removing_replicas: Vec::new(),
                 leader: Some(BrokerId(0)),
                 recovery: LeaderRecovery::Recovered,
                 leader_epoch: LeaderEpoch(0),
@@ -80,7 +80,7 @@ impl Controller {
     pub fn elect(&mut self, nth: usize) {
         let members: Vec<BrokerId> = self
             .state
-            .in_sync
+            .isr
             .iter()
             .copied()
             .filter(|member| self.is_active(*member))
@@ -95,14 +95,14 @@ impl Controller {
     /// The last member stays on the list, so that it is known who has everything (R3.17).
     pub fn fence(&mut self, broker: BrokerId) {
         self.registrations.get_mut(&broker).unwrap().standing = Standing::Fenced;
-        if self.state.in_sync.contains(&broker) && 1 < self.state.in_sync.len() {
-            self.state.in_sync.retain(|member| *member != broker);
+        if self.state.isr.contains(&broker) && 1 < self.state.isr.len() {
+            self.state.isr.retain(|member| *member != broker);
             self.state.epoch = self.state.epoch.next();
         }
         if self.state.leader == Some(broker) {
             let next = self
                 .state
-                .in_sync
+                .isr
                 .iter()
                 .copied()
                 .find(|member| self.is_active(*member));
@@ -119,7 +119,7 @@ impl Controller {
                 standing: Standing::Active,
             },
         );
-        if self.state.leader.is_none() && self.state.in_sync.contains(&broker) {
+        if self.state.leader.is_none() && self.state.isr.contains(&broker) {
             self.lead(Some(broker));
         }
     }
@@ -161,12 +161,12 @@ impl Controller {
         {
             return Err(IsrRefusal::Ineligible);
         }
-        state.in_sync = proposal.in_sync.iter().map(|member| member.broker).collect();
+        state.isr = proposal.in_sync.iter().map(|member| member.broker).collect();
         state.epoch = state.epoch.next();
         Ok(PartitionState {
             leader: state.leader,
             leader_epoch: state.leader_epoch,
-            in_sync: state.in_sync.clone(),
+            in_sync: state.isr.clone(),
             epoch: state.epoch,
         })
     }

@@ -176,7 +176,7 @@ impl World {
     }
 
     fn wipe(&mut self, node: usize) {
-        let in_sync = self.controller.state.in_sync.contains(&BrokerId(node as i32));
+        let in_sync = self.controller.state.isr.contains(&BrokerId(node as i32));
         if !self.nodes[node].up && !in_sync {
             self.nodes[node].wipe();
         }
@@ -246,10 +246,10 @@ impl World {
                 logs[&0].len()
             ));
         }
-        if self.controller.state.in_sync.len() != 3 {
+        if self.controller.state.isr.len() != 3 {
             return Err(format!(
                 "everyone is in sync in the end: {:?}",
-                self.controller.state.in_sync
+                self.controller.state.isr
             ));
         }
         Ok(())
@@ -261,7 +261,7 @@ impl World {
             self.note_committed(node)?;
         }
         // Whoever may be elected holds everything that was ever shown.
-        for member in &self.controller.state.in_sync {
+        for member in &self.controller.state.isr {
             let log = &self.nodes[member.0 as usize].log.records;
             if !log.starts_with(&self.committed) {
                 return Err(format!(
@@ -290,7 +290,7 @@ impl World {
             ));
         }
         if self.committed.len() < shown.len() {
-            if self.controller.state.in_sync.len() < self.controller.min_in_sync
+            if self.controller.state.isr.len() < self.controller.min_in_sync
                 && leading.in_sync().members().len() < self.controller.min_in_sync
             {
                 return Err("no watermark moves below min.insync.replicas".to_owned());

@@ -43,7 +43,8 @@ pub async fn answer(
 
 /// Without a password, or by a mechanism that does not exist, there are no keys: the controller refuses that.
 fn upsertion(given: &ScramCredentialUpsertion) -> v1::ScramUpsertion {
-    let mechanism = ScramMechanism::numbered(given.mechanism).filter(|_| !given.salted_password.is_empty());
+    let mechanism =
+        ScramMechanism::from_number(given.mechanism).filter(|_| !given.salted_password.is_empty());
     let keys = mechanism.map(|mechanism| sasl::scram_keys(mechanism, &given.salted_password));
     let (stored_key, server_key) = keys.unwrap_or_default();
     v1::ScramUpsertion {

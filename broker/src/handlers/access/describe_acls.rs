@@ -35,7 +35,7 @@ fn describe(call: &Call, request: &DescribeAclsRequest) -> DescribeAclsResponse 
     if let Some(why) = hidden(call, Operation::Describe) {
         return refused(why);
     }
-    let words = AclFilter::numbered(
+    let words = AclFilter::from_numbers(
         request.resource_type_filter,
         request.pattern_type_filter,
         request.operation,
@@ -51,7 +51,7 @@ fn describe(call: &Call, request: &DescribeAclsRequest) -> DescribeAclsResponse 
     // With a word that does not exist there is no rule.
     for acl in filter
         .iter()
-        .flat_map(|filter| call.image.access.acls.matching(filter))
+        .flat_map(|filter| call.image.security.acls.matching(filter))
     {
         match resources.last_mut().filter(|resource| is_about(resource, acl)) {
             Some(resource) => resource.acls.push(described(acl)),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::access::{EntityKind, EntityName, Operation, QuotaEntity, QuotaKey, Rate, address_name};
+use metadata::access::{EntityKind, EntityName, Operation, QuotaEntity, QuotaKey, Rate, canonical_ip};
 use wire::ErrorCode;
 use wire::messages::describe_client_quotas::{
     ComponentData, DescribeClientQuotasRequest, DescribeClientQuotasResponse, EntityData, EntryData,
@@ -36,7 +36,7 @@ pub fn answer(call: &Call, request: &DescribeClientQuotasRequest) -> DescribeCli
         Ok(wanted) => wanted,
         Err((code, why)) => return refused((code, Some(why))),
     };
-    let held = call.image.access.quotas.iter();
+    let held = call.image.security.quotas.iter();
     let found = held.filter(|(entity, _)| is_wanted(entity, &wanted, request.strict));
     DescribeClientQuotasResponse {
         entries: Some(found.map(|(entity, limits)| described(entity, limits)).collect()),
@@ -56,13 +56,13 @@ fn read(components: &[ComponentData]) -> Result<BTreeMap<EntityKind, Wanted>, (E
         if !seen.insert(word) {
             return invalid(format!("{word:?} is given more than once"));
         }
-        let kind = EntityKind::named(word).ok_or_else(|| {
+        let kind = EntityKind::from_name(word).ok_or_else(|| {
             let why = format!("{word:?} is nothing that a quota is for: give user, client-id or ip");
             (ErrorCode::UNSUPPORTED_VERSION, why)
         })?;
         let part = match (component.match_type, name) {
             (EXACT, Some(name)) if kind == EntityKind::Ip => {
-                address_name(name).map_or(Wanted::Nothing, |name| Wanted::This(EntityName::Named(name)))
+                canonical_ip(name).map_or(Wanted::Nothing, |name| Wanted::This(EntityName::Named(name)))
             }
             (EXACT, Some(name)) => Wanted::This(EntityName::Named(name.to_owned())),
             (DEFAULT, None) => Wanted::This(EntityName::Default),
@@ -83,7 +83,7 @@ fn read(components: &[ComponentData]) -> Result<BTreeMap<EntityKind, Wanted>, (E
 fn is_wanted(entity: &QuotaEntity, wanted: &BTreeMap<EntityKind, Wanted>, is_strict: bool) -> bool {
     EntityKind::ALL
         .into_iter()
-        .all(|kind| match (wanted.get(&kind), entity.part(kind)) {
+        .all(|kind| match (wanted.get(&kind), entity.component(kind)) {
             (Some(Wanted::This(name)), Some(held)) => name == held,
             (Some(Wanted::Any), Some(_)) | (None, None) => true,
             (Some(_), _) => false,
@@ -95,7 +95,7 @@ fn described(entity: &QuotaEntity, limits: &BTreeMap<QuotaKey, Rate>) -> EntryDa
     let parts = EntityKind::ALL.into_iter().filter_map(|kind| {
         Some(EntityData {
             entity_type: kind.name().to_owned(),
-            entity_name: match entity.part(kind)? {
+            entity_name: match entity.component(kind)? {
                 EntityName::Default => None,
                 EntityName::Named(name) => Some(name.clone()),
             },

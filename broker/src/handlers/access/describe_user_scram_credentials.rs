@@ -20,7 +20,7 @@ pub fn answer(
     if let Some(why) = hidden(call, Operation::Describe) {
         return refused(why);
     }
-    let held = &call.image.access.scram;
+    let held = &call.image.security.scram;
     let asked = request.users.as_deref().unwrap_or_default();
     let results = match asked {
         // Whoever names nobody means everybody.
@@ -30,7 +30,7 @@ pub fn answer(
             for user in asked {
                 *times.entry(&user.name).or_default() += 1;
             }
-            let results = times.into_iter().map(|(user, times)| match held.of(user) {
+            let results = times.into_iter().map(|(user, times)| match held.for_user(user) {
                 _ if times > 1 => {
                     let why = format!("{user:?} is asked for more than once");
                     unknown(user, ErrorCode::DUPLICATE_RESOURCE, why)

@@ -45,7 +45,7 @@ fn accept(node: &Node, image: &Image, topic: &str, partition: i32, path: &Path) 
         return Err(ErrorCode::INVALID_REPLICA_ASSIGNMENT);
     }
     let index = PartitionIndex(partition);
-    let id = image.topic_named(topic).map(|topic| PartitionId {
+    let id = image.topic_by_name(topic).map(|topic| PartitionId {
         topic: topic.id,
         index,
     });

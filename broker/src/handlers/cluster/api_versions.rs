@@ -75,7 +75,7 @@ pub fn alone() -> ApiVersionsResponse {
 /// The versions of an API that this broker serves.
 pub fn versions(api: ApiKey, config: &NodeConfig) -> RangeInclusive<ApiVersion> {
     let (stable, all) = (api.stable_versions(), api.versions());
-    match stable != all && config.truth("unstable.api.versions.enable") {
+    match stable != all && config.boolean("unstable.api.versions.enable") {
         true => all,
         false => stable,
     }
@@ -106,7 +106,7 @@ pub fn ranges(
 }
 
 fn supported(call: &Call) -> Vec<SupportedFeatureKey> {
-    metadata::feature::served()
+    metadata::feature::supported_features()
         .into_iter()
         .filter(|(_, levels)| levels.min != 0 || call.version.0 >= WITH_LEVEL_0)
         .map(|(name, levels)| SupportedFeatureKey {

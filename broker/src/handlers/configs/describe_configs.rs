@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use ids::BrokerId;
 use metadata::access::Operation;
 use metadata::config::{
-    Effective, Layer, Layers, Source, ValueType, describe_broker, describe_cluster_default, describe_group,
-    describe_subscription, describe_topic,
+    ConfigDescription, ConfigLayer, ConfigLayers, ConfigSource, ValueType, describe_broker,
+    describe_cluster_default, describe_group, describe_subscription, describe_topic,
 };
 use metadata::record::ConfigResource;
 use wire::ErrorCode;
@@ -85,7 +85,7 @@ fn describe(call: &Call, request: &DescribeConfigsRequest) -> DescribeConfigsRes
     }
 }
 
-fn described(call: &Call, resource: &DescribeConfigsResource) -> Result<Vec<Effective>, Refused> {
+fn described(call: &Call, resource: &DescribeConfigsResource) -> Result<Vec<ConfigDescription>, Refused> {
     let (kind, name) = (resource.resource_type, resource.resource_name.as_str());
     resources::expect(call, Operation::DescribeConfigs, kind, name)?;
     let overrides = |resource: &ConfigResource| call.image.configs.get(resource).map(AsRef::as_ref);
@@ -100,14 +100,14 @@ fn described(call: &Call, resource: &DescribeConfigsResource) -> Result<Vec<Effe
                     message,
                 });
             }
-            if call.image.topic_named(name).is_none() {
+            if call.image.topic_by_name(name).is_none() {
                 return Err(Refused {
                     code: ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
                     message: None,
                 });
             }
             let topic = overrides(&ConfigResource::Topic(name.to_owned()));
-            let layers = Layers {
+            let layers = ConfigLayers {
                 topic: &topic,
                 node_dynamic: &own,
                 cluster: &cluster,
@@ -115,7 +115,7 @@ fn described(call: &Call, resource: &DescribeConfigsResource) -> Result<Vec<Effe
             };
             Ok(describe_topic(&layers))
         }
-        BROKER if name.is_empty() => Ok(describe_cluster_default(&cluster as &dyn Layer)),
+        BROKER if name.is_empty() => Ok(describe_cluster_default(&cluster as &dyn ConfigLayer)),
         BROKER => match name.parse().map(BrokerId) {
             Ok(id) if id == call.node.id => Ok(describe_broker(&call.node.config, &own, &cluster)),
             Ok(id) => Err(Refused::invalid(format!(
@@ -159,7 +159,10 @@ fn loggers(resource: &DescribeConfigsResource) -> DescribeConfigsResult {
 }
 
 /// Those with the names asked for; all when none is asked for.
-fn chosen(configs: Vec<Effective>, keys: Option<&[String]>) -> impl Iterator<Item = Effective> {
+fn chosen(
+    configs: Vec<ConfigDescription>,
+    keys: Option<&[String]>,
+) -> impl Iterator<Item = ConfigDescription> {
     let keys: Option<BTreeSet<String>> = keys
         .filter(|keys| !keys.is_empty())
         .map(|keys| keys.iter().cloned().collect());
@@ -168,7 +171,7 @@ fn chosen(configs: Vec<Effective>, keys: Option<&[String]>) -> impl Iterator<Ite
         .filter(move |config| keys.as_ref().is_none_or(|keys| keys.contains(&config.name)))
 }
 
-fn shown(config: Effective, request: &DescribeConfigsRequest) -> DescribeConfigsResourceResult {
+fn shown(config: ConfigDescription, request: &DescribeConfigsRequest) -> DescribeConfigsResourceResult {
     let synonym = |synonym: metadata::config::Synonym| DescribeConfigsSynonym {
         name: synonym.name,
         value: synonym.value,
@@ -186,7 +189,7 @@ fn shown(config: Effective, request: &DescribeConfigsRequest) -> DescribeConfigs
         name: config.name,
         value: config.value,
         read_only: config.read_only,
-        config_source: Source::code(config.source),
+        config_source: ConfigSource::code(config.source),
         is_sensitive: config.sensitive,
         config_type: config.value_type.map_or(0, ValueType::code),
     }

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ids::BrokerId;
 use metadata::access::{self, CLUSTER_NAME, ResourceType};
-use metadata::config::{cordoned_among, match_patterns};
-use metadata::moves::CORDONED;
+use metadata::config::{cordoned_indexes, match_patterns};
+use metadata::moves::CORDONED_LOG_DIRS;
 use metadata::record::ConfigResource;
 use millrace_proto::v1;
 use millrace_proto::v1::config_alteration::Wish;
@@ -235,8 +235,8 @@ fn sort(
 /// What the controller cannot judge: names of directories, numbers of threads, and regular expressions.
 fn fits_here(call: &Call, resource: &ConfigResource, key: &str, value: &str) -> Result<(), Refused> {
     match resource {
-        ConfigResource::Broker(_) if key == CORDONED => {
-            let places = cordoned_among(value, &call.node.settings.log_dirs);
+        ConfigResource::Broker(_) if key == CORDONED_LOG_DIRS => {
+            let places = cordoned_indexes(value, &call.node.settings.log_dirs);
             places.map(drop).map_err(|why| Refused::invalid(why.to_string()))
         }
         ConfigResource::Broker(_) | ConfigResource::ClusterDefault => {

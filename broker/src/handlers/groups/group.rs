@@ -66,7 +66,7 @@ pub fn topic<'a>(call: &'a Call, name: &str, id: Uuid, has_ids: bool) -> Option<
     let found = if has_ids {
         call.image.topics.get(&ids::TopicId(id))
     } else {
-        call.image.topic_named(name)
+        call.image.topic_by_name(name)
     };
     found.map(AsRef::as_ref)
 }

@@ -69,7 +69,7 @@ async fn delete(call: &Call, request: &OffsetDeleteRequest) -> Result<Vec<Topic>
 /// The partitions of a topic that go to the coordinator, and those that are refused.
 fn checked(call: &Call, topic: &OffsetDeleteRequestTopic) -> (Topic, Topic) {
     let is_open = call.may(Operation::Read, ResourceType::Topic, &topic.name);
-    let held = call.image.topic_named(&topic.name);
+    let held = call.image.topic_by_name(&topic.name);
     let all = topic.partitions.iter().map(|one| OffsetDeleteResponsePartition {
         partition_index: one.partition_index,
         error_code: match held.and_then(|held| partitions::numbered(held, one.partition_index)) {

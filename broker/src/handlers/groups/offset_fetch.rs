@@ -133,7 +133,7 @@ fn known(call: &Call, topic: &OffsetFetchRequestTopics) -> Result<FetchTopic, Er
 
 /// One topic of a fetch of everything; nothing if the topic it was committed for is gone.
 fn everything(call: &Call, mut topic: FetchedTopic) -> Option<OffsetFetchResponseTopics> {
-    let now = call.image.topic_named(topic.name.as_str());
+    let now = call.image.topic_by_name(topic.name.as_str());
     topic.partitions.retain(|(_, value)| {
         let committed_for = value.as_ref().and_then(|value| value.topic);
         committed_for.is_none_or(|id| now.is_some_and(|now| now.id == id))

@@ -79,7 +79,7 @@ async fn begin(
 ) -> Result<(PartitionId, Deletion), ErrorCode> {
     let known = call
         .image
-        .topic_named(topic)
+        .topic_by_name(topic)
         .ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     let state = partitions::numbered(known, partition).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     if topic_names::is_internal(topic) {

@@ -164,7 +164,7 @@ fn topic<'a>(call: &'a Call, key: &TopicKey) -> Result<&'a Arc<Topic>, Failure> 
             .get(id)
             .ok_or_else(|| Failure::unresolved(ErrorCode::UNKNOWN_TOPIC_ID)),
         TopicKey::Name(name) => {
-            let known = call.image.topic_named(name);
+            let known = call.image.topic_by_name(name);
             known.ok_or_else(|| Failure::unresolved(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))
         }
     }

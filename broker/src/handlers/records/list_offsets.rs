@@ -148,7 +148,7 @@ fn find(
 ) -> Result<ListOffsetsPartitionResponse, ErrorCode> {
     let topic = call
         .image
-        .topic_named(topic)
+        .topic_by_name(topic)
         .ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     let state = partitions::numbered(topic, partition.partition_index)
         .ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;

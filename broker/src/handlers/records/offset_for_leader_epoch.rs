@@ -46,7 +46,7 @@ pub fn answer(call: &Call, request: &OffsetForLeaderEpochRequest) -> OffsetForLe
 fn find(call: &Call, topic: &str, partition: &OffsetForLeaderPartition) -> Result<EpochEndOffset, ErrorCode> {
     let topic = call
         .image
-        .topic_named(topic)
+        .topic_by_name(topic)
         .ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     let state =
         partitions::numbered(topic, partition.partition).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;

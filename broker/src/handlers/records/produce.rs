@@ -213,7 +213,7 @@ fn known_topic<'a>(call: &'a Call, topic: &TopicProduceData) -> Option<&'a Arc<T
     if WITH_IDS <= call.version.0 {
         call.image.topics.get(&ids::TopicId(topic.topic_id))
     } else {
-        call.image.topic_named(&topic.name)
+        call.image.topic_by_name(&topic.name)
     }
 }
 

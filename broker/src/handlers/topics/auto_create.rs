@@ -51,7 +51,7 @@ fn ask<'a>(call: &Call, caller: Option<v1::Caller>, names: impl IntoIterator<Ite
 
 /// A topic that is made because it was named. An internal one is made as its coordinator needs it.
 fn as_it_is_made(node: &Node, name: &str) -> v1::NewTopic {
-    let explicitly = |key: &str, value: i32| node.config.given_text(key).map(|_| value);
+    let explicitly = |key: &str, value: i32| node.config.raw_value(key).map(|_| value);
     let topics = &node.settings.topics;
     match name {
         OFFSETS => coordinator::internal_topic(&node.config, Kind::Groups),

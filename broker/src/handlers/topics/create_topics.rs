@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use ids::Uuid;
 use metadata::access::{Operation, ResourceType};
-use metadata::config::{Layer, Layers, describe_topic};
+use metadata::config::{ConfigLayer, ConfigLayers, describe_topic};
 use metadata::record::ConfigResource;
 use millrace_proto::v1;
 use wire::messages::create_topics::{
@@ -171,8 +171,8 @@ fn configs(call: &Call, topic: Option<&CreatableTopic>) -> Vec<CreatableTopicCon
         dynamic(ConfigResource::Broker(call.node.id)),
         dynamic(ConfigResource::ClusterDefault),
     );
-    let layers = Layers {
-        topic: &overrides as &dyn Layer,
+    let layers = ConfigLayers {
+        topic: &overrides as &dyn ConfigLayer,
         node_dynamic: &node_dynamic,
         cluster: &cluster,
         node: &call.node.config,
@@ -181,7 +181,7 @@ fn configs(call: &Call, topic: Option<&CreatableTopic>) -> Vec<CreatableTopicCon
         .into_iter()
         .map(|config| CreatableTopicConfigs {
             name: config.name,
-            value: config.written,
+            value: config.raw_value,
             read_only: config.read_only,
             config_source: config.source.code(),
             is_sensitive: config.sensitive,

@@ -27,7 +27,7 @@ struct Asked {
 /// Answers the request.
 pub async fn answer(call: Call, request: DeleteTopicsRequest) -> DeleteTopicsResponse {
     let asked = asked(&call, &request);
-    if !call.node.settings.topics.deletable {
+    if !call.node.settings.topics.delete_enabled {
         let code = if call.version.0 < WITH_DISABLED {
             ErrorCode::INVALID_REQUEST
         } else {

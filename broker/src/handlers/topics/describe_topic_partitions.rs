@@ -50,7 +50,7 @@ pub fn answer(call: &Call, request: &DescribeTopicPartitionsRequest) -> Describe
             });
             break;
         }
-        let Some(topic) = call.image.topic_named(name) else {
+        let Some(topic) = call.image.topic_by_name(name) else {
             response.topics.push(unknown(call, name));
             continue;
         };
@@ -139,7 +139,7 @@ fn described(call: &Call, index: i32, partition: &Partition) -> DescribeTopicPar
         other => partitions::leadership_code(other, KnowsListenerErrors::Yes),
     };
     // Kafka keeps them as a set, which its tools print by number.
-    let mut eligible = partitions::ids(&partition.eligible);
+    let mut eligible = partitions::ids(&partition.elr);
     eligible.sort_unstable();
     DescribeTopicPartitionsResponsePartition {
         error_code,
@@ -150,7 +150,7 @@ fn described(call: &Call, index: i32, partition: &Partition) -> DescribeTopicPar
         },
         leader_epoch: partition.leader_epoch.0,
         replica_nodes: partitions::ids(&partition.replicas),
-        isr_nodes: partitions::ids(&partition.in_sync),
+        isr_nodes: partitions::ids(&partition.isr),
         eligible_leader_replicas: Some(eligible),
         last_known_elr: Some(
             partition

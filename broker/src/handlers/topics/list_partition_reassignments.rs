@@ -47,7 +47,7 @@ pub async fn answer(call: Call, request: Request) -> Response {
             .collect(),
         Some(_) => asked
             .iter()
-            .filter_map(|(name, only)| ongoing(image.topic_named(name)?, Some(only)))
+            .filter_map(|(name, only)| ongoing(image.topic_by_name(name)?, Some(only)))
             .collect(),
     };
     Response {
@@ -63,8 +63,8 @@ fn ongoing(topic: &Topic, only: Option<&BTreeSet<i32>>) -> Option<OngoingTopicRe
         .map(|(index, state)| OngoingPartitionReassignment {
             partition_index: index.0,
             replicas: numbers(&state.replicas),
-            adding_replicas: numbers(&state.adding),
-            removing_replicas: numbers(&state.removing),
+            adding_replicas: numbers(&state.adding_replicas),
+            removing_replicas: numbers(&state.removing_replicas),
         })
         .collect();
     (!partitions.is_empty()).then(|| OngoingTopicReassignment {

@@ -203,7 +203,7 @@ fn topic_operations(call: &Call, request: &MetadataRequest, name: &str) -> i32 {
 
 fn known(call: &Call, request: &MetadataRequest, name: &str) -> Option<MetadataResponseTopic> {
     call.image
-        .topic_named(name)
+        .topic_by_name(name)
         .map(|topic| described(call, request, topic))
 }
 
@@ -234,7 +234,7 @@ fn described_partition(call: &Call, index: i32, partition: &Partition) -> Metada
     let mut code = partitions::leadership_code(leadership, knows);
     let (mut replicas, mut in_sync) = (
         partitions::ids(&partition.replicas),
-        partitions::ids(&partition.in_sync),
+        partitions::ids(&partition.isr),
     );
     if v == 0 {
         // Version 0 lists only live nodes and says that some are missing.

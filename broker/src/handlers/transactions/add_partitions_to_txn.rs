@@ -94,7 +94,7 @@ fn check<'a>(
 ) -> impl Iterator<Item = Result<(), ErrorCode>> {
     let is_open = OF_BROKERS <= call.version.0
         || (!topic_names::is_internal(&topic.name) && call.may_with_topic(Operation::Write, &topic.name));
-    let known = call.image.topic_named(&topic.name);
+    let known = call.image.topic_by_name(&topic.name);
     topic.partitions.iter().map(move |index| {
         match (
             is_open,

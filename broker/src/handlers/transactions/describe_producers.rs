@@ -61,7 +61,7 @@ fn known<'a>(call: &'a Call, name: &str) -> Result<&'a Topic, (ErrorCode, &'stat
             "the client may not read this topic",
         ));
     }
-    let known = call.image.topic_named(name).map(AsRef::as_ref);
+    let known = call.image.topic_by_name(name).map(AsRef::as_ref);
     known.ok_or((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic"))
 }
 

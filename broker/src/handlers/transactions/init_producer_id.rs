@@ -53,7 +53,7 @@ async fn transactional(
     let mut timeout = Timeout::After(request.transaction_timeout_ms);
     if request.enable2_pc {
         transaction::check_right(call, Operation::TwoPhaseCommit, id)?;
-        if !call.node.config.truth("transaction.two.phase.commit.enable") {
+        if !call.node.config.boolean("transaction.two.phase.commit.enable") {
             return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
         }
         timeout = Timeout::Never;

@@ -27,7 +27,7 @@ impl Owned {
 
     fn tombstones(&self) -> Tombstones {
         let state = &self.replica.assignment().state;
-        Tombstones::with_in_sync(state.in_sync.len(), state.replicas.len())
+        Tombstones::with_in_sync(state.isr.len(), state.replicas.len())
     }
 
     /// Whoever asks may have gone: what it would have got is dropped then.

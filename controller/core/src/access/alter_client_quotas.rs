@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::access::{EntityKind, EntityName, Operation, QuotaEntity, QuotaKey, Rate, address_name};
+use metadata::access::{EntityKind, EntityName, Operation, QuotaEntity, QuotaKey, Rate, canonical_ip};
 use metadata::record::Record;
 
 use crate::command::{AlterClientQuotas, LimitWish, QuotaOutcome, Reply};
@@ -51,7 +51,7 @@ pub fn alter(view: &View<'_>, command: &AlterClientQuotas) -> Result<Decision, R
 /// The records of one entity: only for what becomes different.
 fn changed(view: &View<'_>, parts: &Parts, limits: &[(String, LimitWish)]) -> Result<Vec<Record>, Refusal> {
     let entity = entity(parts)?;
-    let held = view.image.access.quotas.of(&entity);
+    let held = view.image.security.quotas.get(&entity);
     let mut seen = BTreeSet::new();
     let mut records = Vec::new();
     for (name, wish) in limits {
@@ -60,7 +60,7 @@ fn changed(view: &View<'_>, parts: &Parts, limits: &[(String, LimitWish)]) -> Re
                 "{name:?} is given more than once"
             )));
         }
-        let key = QuotaKey::named(name);
+        let key = QuotaKey::from_name(name);
         let rate = match wish {
             LimitWish::Remove => None,
             LimitWish::Set(rate) => Some(limit(&entity, name, key, *rate)?),
@@ -85,7 +85,7 @@ fn changed(view: &View<'_>, parts: &Parts, limits: &[(String, LimitWish)]) -> Re
 fn entity(parts: &Parts) -> Result<QuotaEntity, Refusal> {
     let mut names = BTreeMap::new();
     for (kind, name) in parts {
-        let known = EntityKind::named(kind).ok_or_else(|| {
+        let known = EntityKind::from_name(kind).ok_or_else(|| {
             Refusal::InvalidRequest(format!(
                 "{kind:?} is nothing that a quota is for: give user, client-id, both of them, or ip"
             ))
@@ -99,7 +99,7 @@ fn entity(parts: &Parts) -> Result<QuotaEntity, Refusal> {
                 return Err(Refusal::InvalidRequest(why));
             }
             Some(name) if known == EntityKind::Ip => {
-                let address = address_name(name);
+                let address = canonical_ip(name);
                 EntityName::Named(address.ok_or_else(|| {
                     Refusal::InvalidRequest(format!("{name:?} is no address: give one as 10.1.2.3"))
                 })?)
@@ -109,7 +109,7 @@ fn entity(parts: &Parts) -> Result<QuotaEntity, Refusal> {
         names.insert(known, name);
     }
     let mut part = |kind| names.remove(&kind);
-    let entity = QuotaEntity::of(
+    let entity = QuotaEntity::from_parts(
         part(EntityKind::User),
         part(EntityKind::Client),
         part(EntityKind::Ip),
@@ -122,9 +122,9 @@ fn entity(parts: &Parts) -> Result<QuotaEntity, Refusal> {
 /// The limit, where the entity can have it (R4.31).
 fn limit(entity: &QuotaEntity, name: &str, key: Option<QuotaKey>, rate: Rate) -> Result<Rate, Refusal> {
     let is_address = matches!(entity, QuotaEntity::Ip(_));
-    let Some(key) = key.filter(|key| key.is_for_addresses() == is_address) else {
+    let Some(key) = key.filter(|key| key.is_ip_quota() == is_address) else {
         let all = QuotaKey::ALL.iter();
-        let fitting = all.filter(|key| key.is_for_addresses() == is_address);
+        let fitting = all.filter(|key| key.is_ip_quota() == is_address);
         let fitting: Vec<&str> = fitting.map(|key| key.name()).collect();
         return Err(Refusal::InvalidRequest(format!(
             "{name:?} is no quota of such an entity: it has {}",
@@ -132,7 +132,7 @@ fn limit(entity: &QuotaEntity, name: &str, key: Option<QuotaKey>, rate: Rate) ->
         )));
     };
     let value = rate.get();
-    if let Some(highest) = key.whole_up_to() {
+    if let Some(highest) = key.integer_max() {
         let whole = value.round();
         let is_whole = (value - whole).abs() <= FRACTION_MAX && 1.0 <= whole && whole <= highest;
         if !is_whole {

@@ -73,7 +73,7 @@ impl<'a> Users<'a> {
 
 fn deletion(view: &View<'_>, user: &str, mechanism: i8) -> Result<Record, Refusal> {
     let mechanism = named(user, mechanism)?;
-    if view.image.access.scram.get(user, mechanism).is_none() {
+    if view.image.security.scram.get(user, mechanism).is_none() {
         let why = format!("{user:?} has no credential for {}", mechanism.name());
         return Err(Refusal::ResourceNotFound(why));
     }
@@ -112,6 +112,6 @@ fn named(user: &str, mechanism: i8) -> Result<ScramMechanism, Refusal> {
     if user.is_empty() {
         return Err(Refusal::UnacceptableCredential("the user has no name".to_owned()));
     }
-    ScramMechanism::numbered(mechanism)
+    ScramMechanism::from_number(mechanism)
         .ok_or_else(|| Refusal::UnsupportedSaslMechanism(format!("there is no SCRAM mechanism {mechanism}")))
 }

@@ -1,7 +1,7 @@
 //! New rules (R4.51).
 
 use metadata::access::{Acl, CLUSTER_NAME, HostKind, Operation, PatternType, Permission, ResourceType};
-use metadata::feature::Need;
+use metadata::feature::RequiredLevel;
 use metadata::record::Record;
 
 use super::expect_rules_may_change;
@@ -23,7 +23,7 @@ pub fn create(view: &View<'_>, command: &CreateAcls) -> Result<Decision, Refusal
             "a rule names one type of resource, one operation and one permission: \"any\" is for filters";
         return Err(Refusal::InvalidRequest(why.to_owned()));
     }
-    let mut held = view.image.access.acls.clone();
+    let mut held = view.image.security.acls.clone();
     let mut records = Vec::new();
     let mut refusals = Vec::new();
     for given in &command.acls {
@@ -84,12 +84,12 @@ fn read(view: &View<'_>, given: &GivenAcl) -> Result<Acl, Refusal> {
     if !acl.principal.contains(':') {
         return invalid(format!("{:?} is no principal as User:alice is", acl.principal));
     }
-    match HostKind::of(&acl.host) {
+    match HostKind::classify(&acl.host) {
         HostKind::Malformed => invalid(format!(
             "{:?} is no host: give *, an address, or a range as 10.0.0.0/8",
             acl.host
         )),
-        HostKind::Range => gate::expect(view.image, Need::OF_RANGES).map(|()| acl),
+        HostKind::Range => gate::expect(view.image, RequiredLevel::FOR_CIDR_ACLS).map(|()| acl),
         HostKind::Plain => Ok(acl),
     }
 }

@@ -23,7 +23,7 @@ const LOOKED_AT_MAX: usize = 10_000_000;
 /// When whoever asks may not, or it is too much for one request: then nothing is removed.
 pub fn delete(view: &View<'_>, command: &DeleteAcls) -> Result<Decision, Refusal> {
     expect_rules_may_change(view)?;
-    let acls = &view.image.access.acls;
+    let acls = &view.image.security.acls;
     let nameless = command.filters.iter().flatten();
     let nameless = nameless.filter(|filter| filter.name.is_none()).count();
     if LOOKED_AT_MAX < nameless.saturating_mul(acls.len()) {
@@ -58,7 +58,7 @@ fn found<'a>(
     told_bytes: &mut usize,
 ) -> Result<Vec<Acl>, Refusal> {
     let mut told = Vec::new();
-    for acl in view.image.access.acls.matching(filter) {
+    for acl in view.image.security.acls.matching(filter) {
         removed.insert(acl);
         *told_bytes += size_of::<Acl>() + acl.name.len() + acl.principal.len() + acl.host.len();
         if REMOVED_MAX < removed.len() || TOLD_BYTES_MAX < *told_bytes {

@@ -1,6 +1,6 @@
 //! Log directories that a broker wants no new replicas in (R3.83).
 
-use metadata::feature::Need;
+use metadata::feature::RequiredLevel;
 use metadata::image::{Broker, Image};
 use metadata::record::Record;
 
@@ -12,7 +12,9 @@ pub(super) fn change(image: &Image, broker: &Broker, heartbeat: &Heartbeat) -> O
     directories.retain(|id| broker.directories.contains(id));
     directories.sort_unstable();
     directories.dedup();
-    let is_allowed = Need::OF_SINGLE_CORDONS.iter().all(|need| need.is_met(image));
+    let is_allowed = RequiredLevel::FOR_DIRECTORY_CORDONS
+        .iter()
+        .all(|need| need.is_met(image));
     (is_allowed && directories != broker.cordoned).then_some(Record::DirectoriesCordoned {
         broker: heartbeat.broker,
         directories,

@@ -2,7 +2,7 @@
 
 use ids::BrokerId;
 use metadata::access::Operation;
-use metadata::moves::CORDONED;
+use metadata::moves::CORDONED_LOG_DIRS;
 use metadata::record::{ConfigResource, Record};
 
 use crate::command::Reply;
@@ -20,10 +20,10 @@ pub fn unregister(view: &View<'_>, broker: BrokerId) -> Result<Decision, Refusal
     let epoch = held.ok_or(Refusal::BrokerNotRegistered(broker))?.epoch;
     let mut records = departure::leave(view.image, view.settings, broker);
     // Whoever gets the id next is there to take replicas.
-    if view.image.is_cordoned_at_run_time(broker) {
+    if view.image.is_cordoned_dynamically(broker) {
         records.push(Record::ConfigChanged {
             resource: ConfigResource::Broker(broker),
-            key: CORDONED.to_owned(),
+            key: CORDONED_LOG_DIRS.to_owned(),
             value: None,
         });
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId};
 use metadata::image::LogReport;
 use metadata::record::{Endpoint, LevelRange};
-use metadata::testimony::Testimony;
+use metadata::testimony::WitnessReport;
 
 /// A broker process that wants to take part.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub struct Heartbeat {
     /// Its logs that an unclean election may come to weigh.
     pub logs: Vec<(PartitionId, LogReport)>,
     /// What it sees of the brokers that it watches.
-    pub testimony: Vec<Testimony>,
+    pub testimony: Vec<WitnessReport>,
 }
 
 /// A broker's standing after a heartbeat (R1.23).

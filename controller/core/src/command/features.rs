@@ -1,6 +1,6 @@
 //! What can be asked about feature levels.
 
-use metadata::finalising::Controllers;
+use metadata::finalising::ControllerFeatures;
 
 /// Levels to be finalised: all of them, or none (R4.80).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -10,7 +10,7 @@ pub struct UpdateFeatures {
     /// Check everything, write nothing (R4.86).
     pub validate_only: bool,
     /// What the controllers run. They stand in no record, so whoever hands the command in has asked them.
-    pub controllers: Controllers,
+    pub controllers: ControllerFeatures,
 }
 
 /// The wish for one feature.

@@ -1,7 +1,7 @@
 //! What can be asked about leaders and in-sync sets, and what became of it.
 
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
-use metadata::image::LogReach;
+use metadata::image::LogEndPosition;
 use metadata::record::LeaderRecovery;
 
 use crate::refusal::{PartitionName, Refusal};
@@ -119,7 +119,7 @@ pub struct Candidate {
     /// It is in sync or eligible.
     pub has_everything: bool,
     /// Where its log ends; `None` where it has not said it.
-    pub reach: Option<LogReach>,
+    pub reach: Option<LogEndPosition>,
     /// What it knew to be committed.
     pub committed_end: Option<i64>,
 }
@@ -129,10 +129,10 @@ impl Survey {
     #[must_use]
     pub fn given_up(&self) -> Option<i64> {
         let committed = self.replicas.iter().filter_map(|it| it.committed_end).max()?;
-        Some((committed - self.chosen_reach()?.end).max(0))
+        Some((committed - self.chosen_reach()?.end_offset).max(0))
     }
 
-    fn chosen_reach(&self) -> Option<LogReach> {
+    fn chosen_reach(&self) -> Option<LogEndPosition> {
         self.replicas
             .iter()
             .find(|it| Some(it.broker) == self.chosen)?
@@ -149,7 +149,7 @@ impl std::fmt::Display for Survey {
             Some(reach) => write!(
                 f,
                 "{name} goes on with the log of broker {chosen}, which ends at {}",
-                reach.end
+                reach.end_offset
             )?,
             None => write!(
                 f,

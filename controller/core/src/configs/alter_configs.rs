@@ -9,9 +9,9 @@ use metadata::config::{
     Scope, SubscriptionRefusal, ValueType, catalogue, validate_group, validate_override,
     validate_subscription, validate_topic,
 };
-use metadata::feature::{MIN_IN_SYNC_REPLICAS, Need};
+use metadata::feature::{MIN_ISR_CONFIG, RequiredLevel};
 use metadata::image::Image;
-use metadata::moves::{ALL, CORDONED};
+use metadata::moves::{ALL, CORDONED_LOG_DIRS};
 use metadata::record::{ConfigResource, Record};
 
 use crate::command::{AlterConfigs, ConfigAlteration, ConfigOperation, ConfigWish, Reply};
@@ -92,7 +92,7 @@ fn alter_one(view: &View<'_>, alteration: &ConfigAlteration) -> Result<Vec<Recor
             value: value.cloned(),
         })
         .collect();
-    if changed.keys().any(|key| *key == MIN_IN_SYNC_REPLICAS) {
+    if changed.keys().any(|key| *key == MIN_ISR_CONFIG) {
         records.extend(eligible_cleared(view.image, resource));
     }
     Ok(records)
@@ -186,19 +186,19 @@ fn minimum_may_change(
         return Ok(());
     }
     let names_it = match wish {
-        ConfigWish::Replace(pairs) => pairs.iter().any(|(key, _)| key == MIN_IN_SYNC_REPLICAS),
-        ConfigWish::Adjust(operations) => operations.iter().any(|(key, _)| key == MIN_IN_SYNC_REPLICAS),
+        ConfigWish::Replace(pairs) => pairs.iter().any(|(key, _)| key == MIN_ISR_CONFIG),
+        ConfigWish::Adjust(operations) => operations.iter().any(|(key, _)| key == MIN_ISR_CONFIG),
     };
     let is_deleted = changed
         .iter()
-        .any(|(key, value)| *key == MIN_IN_SYNC_REPLICAS && value.is_none());
+        .any(|(key, value)| *key == MIN_ISR_CONFIG && value.is_none());
     let refused = match resource {
         ConfigResource::Broker(_) if names_it || is_deleted => "cannot differ from broker to broker",
         ConfigResource::ClusterDefault if is_deleted => "cannot be taken back for all brokers",
         _ => return Ok(()),
     };
     Err(Refusal::InvalidConfig(format!(
-        "{MIN_IN_SYNC_REPLICAS} {refused} while eligible leader replicas are kept"
+        "{MIN_ISR_CONFIG} {refused} while eligible leader replicas are kept"
     )))
 }
 
@@ -209,11 +209,16 @@ fn cordon_may_change(
     before: &Overrides,
     after: &Overrides,
 ) -> Result<(), Refusal> {
-    let is_new = matches!(resource, ConfigResource::Broker(_)) && before.get(CORDONED) != after.get(CORDONED);
-    let needs = match after.get(CORDONED).filter(|_| is_new).map(|given| given.trim()) {
+    let is_new = matches!(resource, ConfigResource::Broker(_))
+        && before.get(CORDONED_LOG_DIRS) != after.get(CORDONED_LOG_DIRS);
+    let needs = match after
+        .get(CORDONED_LOG_DIRS)
+        .filter(|_| is_new)
+        .map(|given| given.trim())
+    {
         None | Some("") => return Ok(()),
-        Some(ALL) => Need::OF_CORDONS,
-        Some(_) => Need::OF_SINGLE_CORDONS,
+        Some(ALL) => RequiredLevel::FOR_CORDONS,
+        Some(_) => RequiredLevel::FOR_DIRECTORY_CORDONS,
     };
     gate::expect(image, needs).map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))
 }
@@ -259,7 +264,7 @@ fn valid(
 /// R4.1.
 fn exists(view: &View<'_>, resource: &ConfigResource) -> Result<(), Refusal> {
     match resource {
-        ConfigResource::Topic(name) if view.image.topic_named(name).is_none() => {
+        ConfigResource::Topic(name) if view.image.topic_by_name(name).is_none() => {
             Err(Refusal::UnknownTopic { name: name.clone() })
         }
         ConfigResource::Broker(broker)
@@ -277,7 +282,7 @@ fn eligible_cleared(image: &Image, resource: &ConfigResource) -> Option<Record> 
         return None;
     }
     let topic = match resource {
-        ConfigResource::Topic(name) => Some(image.topic_named(name)?.id),
+        ConfigResource::Topic(name) => Some(image.topic_by_name(name)?.id),
         ConfigResource::Broker(_) | ConfigResource::ClusterDefault => None,
         ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => return None,
     };

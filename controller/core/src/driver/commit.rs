@@ -5,9 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ids::{MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
-use metadata::delta::{Delta, Touched};
+use metadata::delta::{ChangedKeys, Delta};
 use metadata::image::Image;
-use metadata::replay::Application;
+use metadata::replay::ReplayOutcome;
 
 use super::event::{Effect, Entry, LogPosition, Publication, PublishedBatch, Quarantine};
 use super::role::Stage;
@@ -62,11 +62,11 @@ impl Driver {
     ) -> Result<PublishedBatch, Quarantine> {
         let batch = MetadataBatch::decode(bytes).map_err(|error| Quarantine::Decode { position, error })?;
         let before = Arc::clone(&self.committed);
-        let mut touched = Touched::default();
+        let mut touched = ChangedKeys::default();
         let mut after = before.as_ref().clone();
-        let application = after.apply_gathering(&batch, term, &mut touched)?;
-        let delta = Delta::gathered(&touched, &before, &after);
-        if application == Application::Applied {
+        let application = after.apply_tracked(&batch, term, &mut touched)?;
+        let delta = Delta::from_changed_keys(&touched, &before, &after);
+        if application == ReplayOutcome::Applied {
             let changed = partitions_changed(&before, &batch.records);
             self.retries
                 .applied(&batch.provenance.request_id, &before, &delta, changed);
@@ -83,7 +83,7 @@ impl Driver {
     /// Finds the proposal that this entry is. One that is not the oldest without an outcome, one that was skipped, and
     /// a batch that this node did not propose in its own term all say the same: `decided` is not what the log will
     /// agree on.
-    fn outcome(&mut self, term: Term, bytes: &Bytes, application: Application, effects: &mut Vec<Effect>) {
+    fn outcome(&mut self, term: Term, bytes: &Bytes, application: ReplayOutcome, effects: &mut Vec<Effect>) {
         if !self.role.leads(term) {
             // Nothing is on its way here that `decided` would have to remember.
             if self.pending.is_empty() {
@@ -94,7 +94,7 @@ impl Driver {
         let by_index = mutants::is_selected(Mutant::ParkedReplyReleasedByIndex);
         let is_told = |proposal: &Proposal| by_index || proposal.bytes == *bytes;
         let at = self.pending.iter().position(is_told);
-        if at != Some(0) || application != Application::Applied {
+        if at != Some(0) || application != ReplayOutcome::Applied {
             self.role.settle_first();
             self.abandon_waiting_past(MetadataOffset(0), effects);
         }
@@ -102,14 +102,14 @@ impl Driver {
             return;
         };
         self.share_structure();
-        if application == Application::Applied {
+        if application == ReplayOutcome::Applied {
             effects.extend(proposal.unclean.into_iter().map(Effect::ElectedUncleanly));
         }
         if let Some((id, reply)) = proposal.answer {
             let result = match application {
-                Application::Applied => Ok(reply),
-                Application::Skipped(_) if by_index => Ok(reply),
-                Application::Skipped(_) => Err(Refusal::NotActive),
+                ReplayOutcome::Applied => Ok(reply),
+                ReplayOutcome::Skipped(_) if by_index => Ok(reply),
+                ReplayOutcome::Skipped(_) => Err(Refusal::NotActive),
             };
             effects.push(Effect::Reply {
                 id,

@@ -8,7 +8,7 @@ use metadata::batch::{MetadataBatch, Provenance};
 use metadata::codec::DecodeError;
 use metadata::delta::Delta;
 use metadata::image::Image;
-use metadata::replay::{Application, ReplayError};
+use metadata::replay::{ReplayError, ReplayOutcome};
 
 use crate::command::{Command, Reply, Survey};
 use crate::liveness::{Lapse, StreamEnd, StreamId};
@@ -176,7 +176,7 @@ pub struct PublishedBatch {
     /// What they say.
     pub batch: Arc<MetadataBatch>,
     /// Applied or, on every node alike, skipped.
-    pub application: Application,
+    pub application: ReplayOutcome,
     /// What it changed; empty when it was skipped.
     pub delta: Arc<Delta>,
 }

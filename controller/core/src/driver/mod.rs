@@ -266,7 +266,7 @@ impl Driver {
         if self.can_decide(now) && self.decided.is_empty() {
             self.propose_bootstrap(now, effects);
         }
-        let is_begun = self.decided.access.is_begun || self.settings.initial_credentials.is_empty();
+        let is_begun = self.decided.security.is_bootstrapped || self.settings.initial_credentials.is_empty();
         if self.can_decide(now) && !is_begun {
             self.propose_initial_credentials(now, effects);
         }

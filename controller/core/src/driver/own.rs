@@ -50,7 +50,7 @@ impl Driver {
     /// Writes the credentials that the configuration begins a cluster with. It happens once: a user that was deleted since does
     /// not come back, and one who has a credential by now keeps it.
     pub(super) fn propose_initial_credentials(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let held = &self.decided.access.scram;
+        let held = &self.decided.security.scram;
         let wanted = self.settings.initial_credentials.iter();
         let missing = wanted.filter(|(user, mechanism, _)| held.get(user, *mechanism).is_none());
         let set = missing.map(|(user, mechanism, credential)| Record::ScramCredentialSet {

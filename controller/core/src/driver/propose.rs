@@ -137,13 +137,13 @@ impl Driver {
 
     /// What whoever asks may still change.
     fn allowance(&self, now: Now, requester: Option<&Requester>) -> Allowance {
-        let quotas = &self.decided.access.quotas;
+        let quotas = &self.decided.security.quotas;
         let window = self.settings.mutation_window;
         self.debts.allowance(quotas, requester, window, now.at)
     }
 
     fn charge(&mut self, now: Now, requester: Option<&Requester>, decision: &Decision) {
-        let quotas = &self.decided.access.quotas;
+        let quotas = &self.decided.security.quotas;
         if let Some(requester) = requester {
             self.debts
                 .charge(quotas, requester, decision.partitions_changed, now.at);

@@ -108,8 +108,8 @@ impl Retries {
 fn changes(before: &Image, delta: &Delta) -> usize {
     let deleted = delta.topics_deleted.values();
     let deleted: usize = deleted.map(|topic| 1 + topic.partitions.len()).sum();
-    let access = delta.access.as_ref();
-    let access = access.map_or(0, |after| before.access.changes_until(after));
+    let access = delta.security.as_ref();
+    let access = access.map_or(0, |after| before.security.count_changes(after));
     deleted
         + access
         + delta.topics_created.len()
@@ -187,7 +187,7 @@ mod tests {
                 operation: Operation::Read,
                 permission: Permission::Allow,
             };
-            after.access.acls.insert(acl);
+            after.security.acls.insert(acl);
         }
         retries.applied("first", &before, &deletion(1), 0);
 

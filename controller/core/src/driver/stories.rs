@@ -28,9 +28,9 @@ fn settings() -> Settings {
             partitions: 1,
             replication_factor: 1,
             auto_create: false,
-            deletable: true,
+            delete_enabled: true,
         },
-        node: Arc::new(NodeConfig::bare(NodeRole::Controller, NodeId(1))),
+        node: Arc::new(NodeConfig::with_defaults(NodeRole::Controller, NodeId(1))),
     }
 }
 

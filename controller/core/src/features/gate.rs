@@ -1,6 +1,6 @@
 //! No record is written below its level.
 
-use metadata::feature::Need;
+use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::record::Record;
 
@@ -11,7 +11,7 @@ use crate::refusal::Refusal;
 ///
 /// # Errors
 /// The first that it has not.
-pub fn expect(image: &Image, needs: &[Need]) -> Result<(), Refusal> {
+pub fn expect(image: &Image, needs: &[RequiredLevel]) -> Result<(), Refusal> {
     match needs.iter().find(|need| !need.is_met(image)) {
         None => Ok(()),
         Some(need) => Err(Refusal::LevelTooLow {
@@ -31,5 +31,5 @@ pub fn admit(image: &Image, records: &[Record]) -> Result<(), Refusal> {
     }
     records
         .iter()
-        .try_for_each(|record| expect(image, Need::of(record)))
+        .try_for_each(|record| expect(image, RequiredLevel::for_record(record)))
 }

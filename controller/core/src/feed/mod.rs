@@ -10,8 +10,8 @@ mod tests;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use metadata::dump::DumpHeader;
-use metadata::finalising::is_lowered;
+use metadata::dump::SnapshotHeader;
+use metadata::finalising::is_downgrade;
 use metadata::image::Image;
 
 /// How much a feed holds, and hands out.
@@ -30,7 +30,7 @@ pub enum Next<B> {
     /// Nothing: it is the newest one, or newer than this node knows yet.
     Nothing,
     /// These batches, in order, and the position behind them.
-    Batches(Vec<B>, DumpHeader),
+    Batches(Vec<B>, SnapshotHeader),
     /// The whole image: the batches behind the position are not held any more.
     Snapshot(Arc<Image>),
     /// The whole image: what the follower holds was never committed here.
@@ -39,7 +39,7 @@ pub enum Next<B> {
 
 #[derive(Debug)]
 struct Kept<B> {
-    end: DumpHeader,
+    end: SnapshotHeader,
     batch: B,
     size_bytes: usize,
 }
@@ -49,7 +49,7 @@ struct Kept<B> {
 pub struct Feed<B> {
     image: Arc<Image>,
     /// Where the first kept batch begins.
-    start: DumpHeader,
+    start: SnapshotHeader,
     kept: VecDeque<Kept<B>>,
     size_bytes: usize,
     limits: Limits,
@@ -60,7 +60,7 @@ impl<B: Clone> Feed<B> {
     #[must_use]
     pub fn new(image: Arc<Image>, limits: Limits) -> Self {
         Self {
-            start: image.dump_header(),
+            start: image.snapshot_header(),
             image,
             kept: VecDeque::new(),
             size_bytes: 0,
@@ -76,12 +76,12 @@ impl<B: Clone> Feed<B> {
 
     /// A batch of this size was applied and led to `image`. Nothing from before a downgrade is handed on.
     pub fn push(&mut self, batch: B, size_bytes: usize, image: Arc<Image>) {
-        let end = image.dump_header();
+        let end = image.snapshot_header();
         assert!(
             self.image.next_offset <= end.next_offset,
             "the committed state never goes back"
         );
-        if is_lowered(&self.image, &image) {
+        if is_downgrade(&self.image, &image) {
             return self.replace(image);
         }
         self.size_bytes += size_bytes;
@@ -107,7 +107,7 @@ impl<B: Clone> Feed<B> {
 
     /// What follows a position.
     #[must_use]
-    pub fn after(&self, position: DumpHeader) -> Next<B> {
+    pub fn after(&self, position: SnapshotHeader) -> Next<B> {
         if self.image.next_offset < position.next_offset {
             return Next::Nothing;
         }
@@ -162,7 +162,7 @@ pub enum Give<B> {
 /// One stream that follows: where its follower stands, as far as it was given something.
 #[derive(Clone, Debug)]
 pub struct Subscription {
-    position: DumpHeader,
+    position: SnapshotHeader,
     /// It was told that its lineage differs, and waits for the image.
     told_lineage_differs: bool,
 }
@@ -170,7 +170,7 @@ pub struct Subscription {
 impl Subscription {
     /// A stream of a follower that stands at `position`.
     #[must_use]
-    pub fn begin<B: Clone>(feed: &Feed<B>, position: DumpHeader) -> Self {
+    pub fn begin<B: Clone>(feed: &Feed<B>, position: SnapshotHeader) -> Self {
         let told_lineage_differs = matches!(feed.after(position), Next::OtherLineage(_));
         Self {
             position,
@@ -186,7 +186,7 @@ impl Subscription {
 
     /// Where the follower stands once it has taken in everything that was given.
     #[must_use]
-    pub fn position(&self) -> DumpHeader {
+    pub fn position(&self) -> SnapshotHeader {
         self.position
     }
 
@@ -200,11 +200,11 @@ impl Subscription {
                 Give::Batches(batches)
             }
             Next::Snapshot(image) => {
-                self.position = image.dump_header();
+                self.position = image.snapshot_header();
                 Give::Snapshot(image)
             }
             Next::OtherLineage(image) if self.told_lineage_differs => {
-                self.position = image.dump_header();
+                self.position = image.snapshot_header();
                 self.told_lineage_differs = false;
                 Give::Snapshot(image)
             }

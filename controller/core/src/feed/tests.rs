@@ -32,8 +32,8 @@ fn push(feed: &mut Feed<i64>, term: u64, size_bytes: usize) {
     feed.push(image.next_offset.0, size_bytes, Arc::new(image));
 }
 
-fn at(next_offset: i64, last_term: u64) -> DumpHeader {
-    DumpHeader {
+fn at(next_offset: i64, last_term: u64) -> SnapshotHeader {
+    SnapshotHeader {
         next_offset: MetadataOffset(next_offset),
         last_term: Term(last_term),
     }

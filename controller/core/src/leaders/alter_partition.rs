@@ -33,7 +33,7 @@ pub fn alter(view: &View<'_>, liveness: &Liveness, command: &AlterPartition) -> 
             let rules = rules.election(topic);
             let in_sync: Vec<BrokerId> = wish.in_sync.iter().map(|member| member.broker).collect();
             let has_no_room = |id: &&BrokerId| {
-                !partition.in_sync.contains(id)
+                !partition.isr.contains(id)
                     && room::is_in_the_way(&after, liveness, rules, partition, &in_sync, **id)
             };
             if let Some(broker) = in_sync.iter().find(has_no_room) {
@@ -71,7 +71,7 @@ pub fn alter(view: &View<'_>, liveness: &Liveness, command: &AlterPartition) -> 
 
 fn reason(image: &Image, records: &[Record]) -> &'static str {
     let changes = records.iter().filter_map(|record| match record {
-        Record::PartitionChanged(it) => Some((&image.partition(it.partition)?.in_sync, it.in_sync.as_ref()?)),
+        Record::PartitionChanged(it) => Some((&image.partition(it.partition)?.isr, it.isr.as_ref()?)),
         _ => None,
     });
     let has_more = |one: &[BrokerId], other: &[BrokerId]| one.iter().any(|id| !other.contains(id));
@@ -96,7 +96,7 @@ fn outcome(after: &Image, sender: BrokerId, id: PartitionId) -> Result<Partition
         _ => Ok(PartitionStanding {
             leader: partition.leader,
             leader_epoch: partition.leader_epoch,
-            in_sync: partition.in_sync.clone(),
+            in_sync: partition.isr.clone(),
             recovery: partition.recovery,
             epoch: partition.epoch,
         }),
@@ -203,7 +203,7 @@ fn members_are_eligible(image: &Image, held: &Partition, wish: &InSyncProposal) 
         if broker.fenced {
             return ineligible("it is fenced".to_owned());
         }
-        if !image.replica_is_online(held, member.broker) {
+        if !image.is_replica_online(held, member.broker) {
             return ineligible("the directory of its replica failed".to_owned());
         }
         if let Some(given) = member.epoch

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use ids::{BrokerId, PartitionId};
-use metadata::image::{Image, LogReach, Partition};
+use metadata::image::{Image, LogEndPosition, Partition};
 use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged, Record};
 
 use super::election::PartitionChange;
@@ -24,8 +24,8 @@ pub fn open(image: &Image, settings: &Settings) -> Vec<PartitionId> {
     let mut rules = TopicRules::of(image, settings);
     let mut is_open = |id: PartitionId| {
         let (state, rules) = (image.partition(id)?, rules.election(image.topics.get(&id.topic)?));
-        let may_be = rules.unclean == Unclean::Allowed
-            || (state.eligible.is_empty() && state.last_known_leader.is_some());
+        let may_be =
+            rules.unclean == Unclean::Allowed || (state.elr.is_empty() && state.last_known_leader.is_some());
         may_be.then(|| election(image, &Logs::default(), id, rules))?
     };
     image
@@ -103,7 +103,7 @@ pub fn unclean_among(image: &Image, logs: &Logs, records: &[Record]) -> Vec<Surv
         };
         let (id, state) = (change.partition, image.partition(change.partition)?);
         let is_unclean = change.recovery.unwrap_or(state.recovery) == LeaderRecovery::Recovering
-            && !state.has_everything(*leader);
+            && !state.is_in_isr_or_elr(*leader);
         is_unclean.then(|| (id, survey(image, logs, id, state, Some(*leader))))
     });
     elections.collect::<BTreeMap<_, _>>().into_values().collect()
@@ -117,7 +117,7 @@ fn candidates<'a>(
 ) -> impl Iterator<Item = Candidate> + 'a {
     state.replicas.iter().map(move |&broker| {
         let is_active = image.brokers.get(&broker).is_some_and(|it| it.is_active());
-        let can_lead = is_active && image.replica_is_online(state, broker);
+        let can_lead = is_active && image.is_replica_online(state, broker);
         // What a candidate said while somebody led may have been cut off or overtaken since. Of the others it is the last word.
         let oldest = state.leader_epoch.0 - i32::from(!can_lead);
         let report = logs
@@ -126,8 +126,8 @@ fn candidates<'a>(
         Candidate {
             broker,
             can_lead,
-            has_everything: state.has_everything(broker),
-            reach: report.map(|it| it.reach),
+            has_everything: state.is_in_isr_or_elr(broker),
+            reach: report.map(|it| it.log_end),
             committed_end: report.map(|it| it.committed_end),
         }
     })
@@ -158,7 +158,7 @@ fn ranking(image: &Image, logs: &Logs, id: PartitionId, state: &Partition) -> Ve
 
 /// Whether the last known leader has lost what another replica still has. A later epoch alone does not say so: a leader may commit
 /// old records without writing one of its own, while a replica keeps what was never committed of an epoch between.
-fn goes_beyond(state: &Partition, other: LogReach, own: LogReach) -> bool {
+fn goes_beyond(state: &Partition, other: LogEndPosition, own: LogEndPosition) -> bool {
     let is_of_last_leadership = other
         .last_epoch
         .is_some_and(|epoch| epoch.next() == state.leader_epoch);

@@ -21,7 +21,7 @@ pub fn leave(image: &Image, settings: &Settings, broker: BrokerId) -> Vec<Record
         leaving: Some(broker),
         ..Movement::default()
     };
-    changes(image, settings, movement, image.lookup().in_sync_on(broker))
+    changes(image, settings, movement, image.lookup().with_isr_member(broker))
 }
 
 /// How the former process of a broker ended.
@@ -54,9 +54,9 @@ pub fn restart(
         lies_in.is_some_and(|it| it != DirectoryId::UNASSIGNED && !directories.contains(&it))
     };
     let lookup = image.lookup();
-    let mut partitions: BTreeSet<PartitionId> = lookup.in_sync_on(broker).collect();
+    let mut partitions: BTreeSet<PartitionId> = lookup.with_isr_member(broker).collect();
     if stop == Stop::Unclean {
-        partitions.extend(lookup.eligible_on(broker));
+        partitions.extend(lookup.with_elr_member(broker));
     }
     let displaced = |id: &PartitionId| image.partition(*id).is_some_and(|it| is_displaced(it));
     partitions.extend(lookup.assigned_to(broker).filter(displaced));

@@ -1,7 +1,7 @@
 //! Elections that somebody asked for (R3.70, R3.71, R3.74).
 
 use metadata::access::Operation;
-use metadata::explain::{self, Trail};
+use metadata::explain::{self, EventIndex};
 use metadata::image::Image;
 use metadata::record::{LeaderChange, PartitionChanged, Record};
 
@@ -59,7 +59,7 @@ pub fn elect(view: &View<'_>, logs: &Logs, command: &ElectLeaders) -> Result<Dec
                 .image
                 .topic_names
                 .keys()
-                .filter_map(|name| view.image.topic_named(name));
+                .filter_map(|name| view.image.topic_by_name(name));
             let each = all.flat_map(|topic| topic.partitions.keys().map(|index| (&topic.name, index.0)));
             let is_told =
                 |outcome: &ElectionOutcome| !matches!(outcome.refused, Some(Refusal::ElectionNotNeeded(_)));
@@ -88,7 +88,7 @@ fn elect_one(
     let partition = &topic.partitions[&id.index];
     let rules = rules.election(topic);
     let why = || {
-        explain::partition(image, &Trail::default(), topic, id.index)
+        explain::partition(image, &EventIndex::default(), topic, id.index)
             .map(|it| it.to_string())
             .unwrap_or_default()
     };

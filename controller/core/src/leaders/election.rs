@@ -78,10 +78,10 @@ impl<'a> PartitionChange<'a> {
             replicas: before.replicas.clone(),
             placed: Vec::new(),
             emptied: None,
-            in_sync: before.in_sync.clone(),
-            eligible: before.eligible.clone(),
-            adding: before.adding.clone(),
-            removing: before.removing.clone(),
+            in_sync: before.isr.clone(),
+            eligible: before.elr.clone(),
+            adding: before.adding_replicas.clone(),
+            removing: before.removing_replicas.clone(),
             recovery: before.recovery,
         }
     }
@@ -174,7 +174,7 @@ impl<'a> PartitionChange<'a> {
             Elected::Clean(broker) | Elected::Uncleanly(broker) => Some(broker),
             Elected::Nobody => None,
         };
-        let mut record = PartitionChanged::of(self.id);
+        let mut record = PartitionChanged::new(self.id);
         self.seat(elected);
         if leader != self.before.leader || self.drops_a_replica() {
             // A leader of fewer replicas gets a new epoch even when it stays, so that the dropped one is fenced off
@@ -182,15 +182,15 @@ impl<'a> PartitionChange<'a> {
             record.leader = Some(leader.map_or(LeaderChange::Nobody, LeaderChange::To));
         }
         // Where none is in sync, they are all that tells who has the data, also after the feature was turned off (R3.38).
-        if !self.eligible_served && (leader.is_some() || !self.before.in_sync.is_empty()) {
+        if !self.eligible_served && (leader.is_some() || !self.before.isr.is_empty()) {
             self.eligible.clear();
         }
-        record.eligible = (self.eligible != self.before.eligible).then(|| self.eligible.clone());
+        record.elr = (self.eligible != self.before.elr).then(|| self.eligible.clone());
         // Without eligible replicas the last in-sync one stays listed: dropping it would forget who has the data
         // (R3.17).
         let may_be_written = !self.in_sync.is_empty() || self.eligible_served;
-        if may_be_written && self.in_sync != self.before.in_sync {
-            record.in_sync = Some(self.in_sync.clone());
+        if may_be_written && self.in_sync != self.before.isr {
+            record.isr = Some(self.in_sync.clone());
         }
         record.last_known_leader = self.last_known_leader(leader);
         self.write_assignment(&mut record);
@@ -230,8 +230,7 @@ impl<'a> PartitionChange<'a> {
             self.eligible.clear();
             return;
         }
-        let had_everything =
-            |id: &BrokerId| self.before.eligible.contains(id) || self.before.in_sync.contains(id);
+        let had_everything = |id: &BrokerId| self.before.elr.contains(id) || self.before.isr.contains(id);
         let still = |id: &BrokerId| !self.in_sync.contains(id) && self.movement.unclean != Some(*id);
         let replicas = self.replicas.iter().copied();
         self.eligible = replicas.filter(|id| had_everything(id) && still(id)).collect();
@@ -262,7 +261,7 @@ impl<'a> PartitionChange<'a> {
         let moved = self.placed.iter().find(|(replica, _)| *replica == id);
         let has_moved_online = moved.is_some_and(|(_, directory)| broker.directories.contains(directory));
         let is_online =
-            self.image.replica_is_online(self.before, id) || (has_moved_online && self.emptied != Some(id));
+            self.image.is_replica_online(self.before, id) || (has_moved_online && self.emptied != Some(id));
         (arriving == Some(id) || broker.is_active()) && is_online
     }
 
@@ -363,7 +362,8 @@ impl<'a> PartitionChange<'a> {
         if self.replicas != self.before.replicas {
             record.replicas = Some(self.replicas.clone());
         }
-        record.adding = (self.adding != self.before.adding).then(|| self.adding.clone());
-        record.removing = (self.removing != self.before.removing).then(|| self.removing.clone());
+        record.adding_replicas = (self.adding != self.before.adding_replicas).then(|| self.adding.clone());
+        record.removing_replicas =
+            (self.removing != self.before.removing_replicas).then(|| self.removing.clone());
     }
 }

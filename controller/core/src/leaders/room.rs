@@ -21,7 +21,7 @@ pub fn leave(image: &Image, settings: &Settings, liveness: &Liveness, broker: Br
         let topic = image.topics.get(&id.topic)?;
         let partition = topic.partitions.get(&id.index)?;
         let rules = rules.election(topic);
-        if !is_in_the_way(image, liveness, rules, partition, &partition.in_sync, broker) {
+        if !is_in_the_way(image, liveness, rules, partition, &partition.isr, broker) {
             return None;
         }
         let leaving = Movement {
@@ -32,7 +32,7 @@ pub fn leave(image: &Image, settings: &Settings, liveness: &Liveness, broker: Br
             .moving(leaving)
             .record()
     };
-    let partitions = image.lookup().in_sync_on(broker);
+    let partitions = image.lookup().with_isr_member(broker);
     partitions
         .filter_map(&mut change)
         .map(Record::PartitionChanged)
@@ -51,7 +51,7 @@ pub(super) fn is_in_the_way(
     let is_full = |id: BrokerId| is_full(image, liveness, partition, id);
     let can_write = |id: BrokerId| {
         let is_active = image.brokers.get(&id).is_some_and(|broker| broker.is_active());
-        is_active && image.replica_is_online(partition, id) && !is_full(id)
+        is_active && image.is_replica_online(partition, id) && !is_full(id)
     };
     let others = || in_sync.iter().filter(|id| **id != broker && can_write(**id));
     is_full(broker) && rules.min_in_sync.max(1) <= others().count()

@@ -87,18 +87,14 @@ impl Breaks {
 /// No partition would fall below its minimum, or lose its last in-sync replica.
 fn can_be_missed(broker: BrokerId, image: &Image, settings: &Settings) -> bool {
     let mut rules = TopicRules::of(image, settings);
-    image.lookup().in_sync_on(broker).all(|id| {
+    image.lookup().with_isr_member(broker).all(|id| {
         let Some(topic) = image.topics.get(&id.topic) else {
             return true;
         };
         let Some(partition) = topic.partitions.get(&id.index) else {
             return true;
         };
-        let remaining = partition
-            .in_sync
-            .iter()
-            .filter(|member| **member != broker)
-            .count();
+        let remaining = partition.isr.iter().filter(|member| **member != broker).count();
         remaining >= rules.election(topic).min_in_sync.max(1)
     })
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment};
 use metadata::image::Image;
-use metadata::testimony::Testimony;
+use metadata::testimony::WitnessReport;
 
 /// Names one session stream of a broker with this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -109,7 +109,7 @@ pub(super) struct Session {
     /// Its log directories that have no room, as it said last.
     pub(super) full: Vec<DirectoryId>,
     /// What it sees of other brokers, as it said last.
-    pub(super) testimony: Vec<Testimony>,
+    pub(super) testimony: Vec<WitnessReport>,
     /// For so long since the last contact the controller kept answers waiting.
     pub(super) excused: Duration,
     /// Witnesses are not listened to until it is heard again: fencing it early could lose records.

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use ids::{BrokerId, Moment};
 use metadata::image::Image;
-use metadata::testimony::{Doubt, Sign};
+use metadata::testimony::{FailureKind, Suspicion};
 
 use super::session::{FenceCause, Lapse, Line, Session};
 use crate::mutants::{self, Mutant};
@@ -35,7 +35,7 @@ pub(super) struct Hearing(BTreeMap<BrokerId, Case>);
 /// What is said of one broker, and by whom.
 #[derive(Debug, Default)]
 struct Case {
-    doubts: Vec<(BrokerId, Doubt)>,
+    doubts: Vec<(BrokerId, Suspicion)>,
     vouched_by: Vec<BrokerId>,
 }
 
@@ -64,7 +64,7 @@ impl Hearing {
                 .filter(|it| is_current(it.broker, it.epoch))
             {
                 let case = hearing.0.entry(said.broker).or_default();
-                match said.doubt {
+                match said.suspicion {
                     Some(doubt) if is_fresh => case.doubts.push((*witness, doubt)),
                     Some(_) => {}
                     None => case.vouched_by.push(*witness),
@@ -87,7 +87,11 @@ impl Hearing {
 
     /// Whether what others see does not look like a process that was killed.
     pub(super) fn denies_crash(&self, broker: BrokerId) -> bool {
-        let is_silent = |case: &Case| case.doubts.iter().any(|(_, doubt)| doubt.sign == Sign::Silence);
+        let is_silent = |case: &Case| {
+            case.doubts
+                .iter()
+                .any(|(_, doubt)| doubt.kind == FailureKind::Unresponsive)
+        };
         self.is_vouched_for(broker) || self.0.get(&broker).is_some_and(is_silent)
     }
 
@@ -135,7 +139,7 @@ impl Case {
         let is_closed = self
             .doubts
             .iter()
-            .all(|(_, doubt)| doubt.sign == Sign::ClosedPort);
+            .all(|(_, doubt)| doubt.kind == FailureKind::ClosedPort);
         let unheard = now.since(session.last_contact).saturating_sub(session.excused);
         let (grace, silence) = (settings.disconnect_grace, settings.witnessed_silence?);
         let heartbeat_is_late = unheard >= silence.max(settings.heartbeat_interval + HEARTBEAT_LATE_MAX);
@@ -147,7 +151,7 @@ impl Case {
             Line::Awaited => (FenceCause::Silence, unheard >= ARRIVAL_MAX, silence),
             _ => (FenceCause::Silence, heartbeat_is_late, silence),
         };
-        let witnesses = self.doubts.iter().filter(|(_, doubt)| doubt.lasts >= lasting);
+        let witnesses = self.doubts.iter().filter(|(_, doubt)| doubt.duration >= lasting);
         let witnesses: Vec<BrokerId> = witnesses.map(|(witness, _)| *witness).collect();
         (is_missed_here && witnesses.len() >= witnesses_needed()).then_some((cause, witnesses))
     }
@@ -163,10 +167,10 @@ fn witnesses_needed() -> usize {
 /// It is the last in-sync replica of a partition that would go on with a log that may lack records.
 fn brings_unclean_election(broker: BrokerId, image: &Image, settings: &Settings) -> bool {
     let mut rules = TopicRules::of(image, settings);
-    image.lookup().in_sync_on(broker).any(|id| {
+    image.lookup().with_isr_member(broker).any(|id| {
         let is_last = image
             .partition(id)
-            .is_some_and(|it| it.in_sync.len() == 1 && it.replicas.len() > 1);
+            .is_some_and(|it| it.isr.len() == 1 && it.replicas.len() > 1);
         let topic = image.topics.get(&id.topic).filter(|_| is_last);
         topic.is_some_and(|topic| rules.election(topic).unclean == Unclean::Allowed)
     })

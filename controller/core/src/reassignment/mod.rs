@@ -56,7 +56,7 @@ impl Judge<'_> {
         let unknown = || Refusal::UnknownTopic {
             name: wish.topic.clone(),
         };
-        let topic = self.after.topic_named(&wish.topic).ok_or_else(unknown)?;
+        let topic = self.after.topic_by_name(&wish.topic).ok_or_else(unknown)?;
         let id = PartitionId {
             topic: topic.id,
             index: PartitionIndex(wish.partition),
@@ -92,7 +92,7 @@ impl Judge<'_> {
         if let Some(why) = unfit(&self.after, target, &held.replicas) {
             return Err(Refusal::InvalidReplicaAssignment(why));
         }
-        let factor = held.replicas.len() - held.removing.len();
+        let factor = held.replicas.len() - held.removing_replicas.len();
         if self.keep_replication_factor && target.len() != factor {
             return Err(Refusal::InvalidReplicationFactor {
                 given: i32::try_from(target.len()).unwrap_or(i32::MAX),
@@ -116,7 +116,7 @@ fn cancel(
         changed.as_ref().and_then(|it| it.leader),
         Some(LeaderChange::To(_))
     );
-    if held.in_sync.iter().any(|id| !held.adding.contains(id))
+    if held.isr.iter().any(|id| !held.adding_replicas.contains(id))
         || (rules.unclean == Unclean::Allowed && elects)
     {
         return Ok(changed);

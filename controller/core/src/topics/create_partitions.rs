@@ -74,7 +74,7 @@ pub fn create(view: &View<'_>, command: &CreatePartitions) -> Result<Decision, R
 fn too_many_together(image: &Image, topics: &[&MorePartitions]) -> Option<Refusal> {
     let more = |topic: &&MorePartitions| {
         let held = image
-            .topic_named(&topic.name)
+            .topic_by_name(&topic.name)
             .map_or(0, |held| held.partitions.len());
         i64::from(topic.count)
             .saturating_sub(i64::try_from(held).unwrap_or(i64::MAX))
@@ -93,7 +93,7 @@ fn grow(
     budget: &mut Budget,
 ) -> Result<Vec<Record>, Refusal> {
     let topic = image
-        .topic_named(&wanted.name)
+        .topic_by_name(&wanted.name)
         .ok_or_else(|| Refusal::UnknownTopic {
             name: wanted.name.clone(),
         })?;

@@ -16,7 +16,7 @@ use crate::time::in_time;
 /// When deletion is disabled (R2.40), or the time was over before it began (R0.4). Refusals of single topics are in
 /// the reply.
 pub fn delete(view: &View<'_>, command: &DeleteTopics) -> Result<Decision, Refusal> {
-    if !view.settings.topics.deletable {
+    if !view.settings.topics.delete_enabled {
         return Err(Refusal::TopicDeletionDisabled);
     }
     in_time(command.timeout_ms)?;
@@ -79,7 +79,7 @@ fn find<'a>(view: &View<'a>, deletes_all: bool, given: &TopicRef) -> Result<&'a 
             expect(Operation::Describe, name).map_err(refused)?;
             let topic = view
                 .image
-                .topic_named(name)
+                .topic_by_name(name)
                 .ok_or_else(|| Box::new(unknown(given)))?;
             expect(Operation::Delete, name).map_err(refused)?;
             Ok(topic)

@@ -127,7 +127,7 @@ fn a_rule_about_anything_spoils_the_others() {
             acls: vec![good.clone(), bad],
         });
         assert!(matches!(world.ask(command), Err(Refusal::InvalidRequest(_))));
-        assert!(world.image().access.acls.is_empty());
+        assert!(world.image().security.acls.is_empty());
     }
 }
 
@@ -189,7 +189,7 @@ fn too_many_rules_are_removed_by_no_request_and_every_part_by_one() {
             matches!(&refused, Refusal::InvalidRequest(why) if why.contains("10000")),
             "{refused}"
         );
-        assert_eq!(world.image().access.acls.len(), 10_500);
+        assert_eq!(world.image().security.acls.len(), 10_500);
     }
     // What two filters find is told twice, and removed once.
     let reply = world.ask(remove(vec![parts[0].clone(), parts[0].clone(), parts[1].clone()]));
@@ -198,7 +198,7 @@ fn too_many_rules_are_removed_by_no_request_and_every_part_by_one() {
     };
     let found: Vec<usize> = results.into_iter().map(|result| result.unwrap().len()).collect();
     assert_eq!(found, [3_500; 3]);
-    assert_eq!(world.image().access.acls.len(), 3_500);
+    assert_eq!(world.image().security.acls.len(), 3_500);
 }
 
 #[test]
@@ -248,5 +248,5 @@ fn a_credential_without_a_password_is_refused() {
         outcomes[0].refused,
         Some(Refusal::UnacceptableCredential(_))
     ));
-    assert!(world.image().access.scram.of("alice").is_none());
+    assert!(world.image().security.scram.for_user("alice").is_none());
 }

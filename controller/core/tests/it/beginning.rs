@@ -36,9 +36,9 @@ fn set(user: &str, credential: Option<ScramCredential>) -> Record {
 #[test]
 fn they_are_written_once_in_the_life_of_a_cluster() {
     let world = World::new(with_initial(&["alice"]));
-    assert!(world.image().access.is_begun);
+    assert!(world.image().security.is_bootstrapped);
     assert_eq!(
-        world.image().access.scram.get("alice", Sha256),
+        world.image().security.scram.get("alice", Sha256),
         Some(&credential("initial"))
     );
 
@@ -46,7 +46,7 @@ fn they_are_written_once_in_the_life_of_a_cluster() {
     deleted.replay(&set("alice", None)).unwrap();
     let mut later = World::follower(with_initial(&["alice", "bob"]), deleted);
     later.lead();
-    assert_eq!(later.image().access.scram.iter().count(), 0);
+    assert_eq!(later.image().security.scram.iter().count(), 0);
     assert_eq!(later.take_committed(), []);
 }
 
@@ -59,7 +59,7 @@ fn a_cluster_that_is_older_than_they_are_gets_them_beside_its_own() {
 
     world.lead();
 
-    let scram = &world.image().access.scram;
+    let scram = &world.image().security.scram;
     assert_eq!(scram.get("alice", Sha256), Some(&credential("own")));
     assert_eq!(scram.get("bob", Sha256), Some(&credential("initial")));
 }
@@ -67,7 +67,7 @@ fn a_cluster_that_is_older_than_they_are_gets_them_beside_its_own() {
 #[test]
 fn without_any_nothing_is_written_so_that_they_can_still_come() {
     let world = World::new(settings(&[]));
-    assert!(!world.image().access.is_begun);
+    assert!(!world.image().security.is_bootstrapped);
 }
 
 #[test]
@@ -78,5 +78,5 @@ fn they_are_proposed_again_when_they_are_refused() {
     world.commit();
     world.refuse();
     world.commit_all();
-    assert!(world.image().access.is_begun);
+    assert!(world.image().security.is_bootstrapped);
 }

@@ -169,7 +169,7 @@ fn a_directory_that_fails_takes_along_what_lay_there_and_nothing_else() {
     let changes = changes(&records);
     assert_eq!(changes.keys().copied().collect::<BTreeSet<_>>(), lost);
     for (id, change) in changes {
-        let in_sync = change.in_sync.as_ref().unwrap();
+        let in_sync = change.isr.as_ref().unwrap();
         assert!(!in_sync.contains(&BrokerId(1)), "{id}: {in_sync:?}");
         let led = image.partition(id).unwrap().leader == Some(BrokerId(1));
         assert_eq!(change.leader.is_some(), led, "{id}");
@@ -197,7 +197,7 @@ fn a_directory_in_the_place_of_another_takes_what_lay_there_and_it_is_not_truste
         let place = place.replicas.iter().position(|it| *it == BrokerId(1)).unwrap();
         // The new one holds nothing yet, the others four each: it gets all four.
         assert_eq!(change.directories.as_ref().unwrap()[place], new, "{id}");
-        assert!(!change.in_sync.as_ref().unwrap().contains(&BrokerId(1)), "{id}");
+        assert!(!change.isr.as_ref().unwrap().contains(&BrokerId(1)), "{id}");
     }
 }
 

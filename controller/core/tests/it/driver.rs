@@ -236,7 +236,7 @@ fn a_deposed_leader_answers_once_and_its_batch_may_still_come() {
     world.lose();
     assert_eq!(*refusal(&world, id), Refusal::NotActive);
     world.applied(term, Entry::Batch(bytes));
-    assert!(world.image().topic_named("orders").is_some());
+    assert!(world.image().topic_by_name("orders").is_some());
 }
 
 #[test]
@@ -248,7 +248,7 @@ fn a_batch_of_a_deposed_leader_that_comes_in_a_later_term_is_skipped() {
     let (term, _, bytes) = world.proposed[0].clone();
     world.lose();
     world.applied(term.next(), Entry::Batch(bytes));
-    assert!(world.image().topic_named("orders").is_none());
+    assert!(world.image().topic_by_name("orders").is_none());
 }
 
 #[test]
@@ -481,7 +481,7 @@ fn a_request_whose_batch_was_lost_is_decided_anew() {
     let again = world.send_named("1-a", create("orders"));
     world.commit_all();
     assert!(is_created(&world, again));
-    assert!(world.image().topic_named("orders").is_some());
+    assert!(world.image().topic_by_name("orders").is_some());
 }
 
 #[test]

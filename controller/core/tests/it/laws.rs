@@ -196,7 +196,7 @@ fn play(choices: &[Choice], mut check: impl FnMut(&mut World, &Command)) -> Worl
 fn sound(image: &Image) {
     for topic in image.topics.values() {
         for partition in topic.partitions.values() {
-            for id in &partition.in_sync {
+            for id in &partition.isr {
                 let fenced = image.brokers.get(id).is_none_or(|broker| broker.fenced);
                 assert!(!fenced, "no fenced broker is in sync: {partition:?}");
             }
@@ -204,17 +204,12 @@ fn sound(image: &Image) {
                 let shutting_down = image.brokers[&leader].in_controlled_shutdown;
                 assert!(!shutting_down, "nobody leads while shutting down: {partition:?}");
             }
-            let overlap = partition.in_sync.iter().any(|id| partition.eligible.contains(id));
+            let overlap = partition.isr.iter().any(|id| partition.elr.contains(id));
             assert!(!overlap);
-            assert!(
-                partition
-                    .eligible
-                    .iter()
-                    .all(|id| partition.replicas.contains(id))
-            );
+            assert!(partition.elr.iter().all(|id| partition.replicas.contains(id)));
             // One whose directory failed may still be listed by a leader that does not know it yet.
             let could_lead = |id: &BrokerId| !image.brokers[id].directories.is_empty();
-            let is_stuck = partition.leader.is_none() && partition.in_sync.iter().any(could_lead);
+            let is_stuck = partition.leader.is_none() && partition.isr.iter().any(could_lead);
             assert!(!is_stuck, "what has somebody in sync has a leader: {partition:?}");
             let keeps = partition.last_known_leader.is_none() || partition.leader.is_none();
             assert!(keeps, "the last known leader is kept only while there is none");
@@ -310,7 +305,7 @@ proptest! {
                 let place = is.directories[at];
                 assert!(place.is_reserved() || registered.contains(&place), "{is:?}");
                 if place != was.directories[at] {
-                    assert!(!is.in_sync.contains(&command.broker) && !is.eligible.contains(&command.broker));
+                    assert!(!is.isr.contains(&command.broker) && !is.elr.contains(&command.broker));
                     assert_eq!(is.epoch, was.epoch.next(), "one change a partition");
                 }
             }
@@ -334,7 +329,7 @@ proptest! {
                     let at = PartitionId { topic: topic.id, index: *index };
                     let Some(is) = pair[1].partition(at) else { continue };
                     let Some(leader) = is.leader else { continue };
-                    let trusted = was.in_sync.contains(&leader) || was.eligible.contains(&leader);
+                    let trusted = was.isr.contains(&leader) || was.elr.contains(&leader);
                     prop_assert!(trusted || is.recovery == LeaderRecovery::Recovering, "{:?} -> {:?}", was, is);
                 }
             }

@@ -89,7 +89,7 @@ fn a_strict_client_may_overdraw_once_and_goes_on_when_time_has_paid_for_it() {
         told(world.ask_for(&one, create(&[("b", 1)], true))),
         (2000, vec!["throttled"])
     );
-    assert!(world.image().topic_named("b").is_none());
+    assert!(world.image().topic_by_name("b").is_none());
 
     world.pass(Duration::from_millis(1999));
     assert_eq!(
@@ -159,7 +159,7 @@ fn growing_deleting_and_mere_checking_are_paid_for_as_well() {
         told(world.ask_for(&one, delete("no-topic"))),
         (0, vec!["refused"])
     );
-    assert!(world.image().topic_named("b").is_some());
+    assert!(world.image().topic_by_name("b").is_some());
 }
 
 #[test]
@@ -233,5 +233,5 @@ fn a_request_that_comes_again_after_a_failover_is_told_the_same() {
         told(world.replies[&again].clone()).1,
         ["done", "done", "throttled"]
     );
-    assert!(world.image().topic_named("c").is_none());
+    assert!(world.image().topic_by_name("c").is_none());
 }

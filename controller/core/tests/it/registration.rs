@@ -16,7 +16,7 @@ fn refused(features: Vec<(String, LevelRange)>) -> Refusal {
 }
 
 fn with(name: &str, min: i16, max: i16) -> Vec<(String, LevelRange)> {
-    let mut features = feature::served();
+    let mut features = feature::supported_features();
     features.retain(|(served, _)| served != name);
     features.push((name.to_owned(), LevelRange { min, max }));
     features
@@ -43,10 +43,10 @@ fn a_broker_that_cannot_run_a_finalised_level_is_refused() {
 
 #[test]
 fn a_broker_that_does_not_list_what_it_must_is_refused() {
-    let mut features = feature::served();
+    let mut features = feature::supported_features();
     features.retain(|(name, _)| name != METADATA_VERSION);
     assert!(matches!(refused(features), Refusal::InvalidRegistration { .. }));
-    let mut features = feature::served();
+    let mut features = feature::supported_features();
     features.retain(|(name, _)| name != ELIGIBLE_LEADER_REPLICAS);
     assert!(matches!(refused(features), Refusal::UnsupportedVersion { .. }));
 }

@@ -227,15 +227,15 @@ fn of_one_request_only_that_is_done_which_is_allowed() {
         .iter()
         .all(|topic| is_denied(topic.result.as_ref().unwrap_err()));
     assert!(denied, "whether it exists is not said");
-    assert!(world.image().topic_named("mine").is_some());
+    assert!(world.image().topic_by_name("mine").is_some());
 }
 
 #[test]
 fn nobody_learns_of_a_topic_that_he_may_not_describe() {
     let mut world = world(&[allowed(Operation::Describe, ResourceType::Topic, "orders")]);
     let alice = user("alice");
-    let id = world.image().topic_named("secret").unwrap().id;
-    let orders = world.image().topic_named("orders").unwrap().id;
+    let id = world.image().topic_by_name("secret").unwrap().id;
+    let orders = world.image().topic_by_name("orders").unwrap().id;
 
     for ask in [
         |name: &str| delete(&[named(name)]),

@@ -491,7 +491,7 @@ impl Player {
 
     fn partition_id(&self, text: &str) -> PartitionId {
         let (name, index) = text.rsplit_once('-').expect("topic-partition");
-        let topic = self.world.image().topic_named(name).map(|topic| topic.id);
+        let topic = self.world.image().topic_by_name(name).map(|topic| topic.id);
         PartitionId {
             topic: topic.unwrap_or_default(),
             index: PartitionIndex(index.parse().unwrap()),
@@ -622,11 +622,11 @@ impl Player {
                 write!(text, " {name}={}", list_of(ids)).unwrap();
             }
         };
-        list("in-sync", &it.in_sync);
-        list("eligible", &it.eligible);
+        list("in-sync", &it.isr);
+        list("eligible", &it.elr);
         list("replicas", &it.replicas);
-        list("adding", &it.adding);
-        list("removing", &it.removing);
+        list("adding", &it.adding_replicas);
+        list("removing", &it.removing_replicas);
         if let Some(directories) = &it.directories {
             let names: Vec<String> = directories.iter().map(directory).collect();
             write!(text, " directories=({})", names.join(",")).unwrap();
@@ -675,11 +675,11 @@ fn somebody(id: Option<BrokerId>) -> String {
 fn state(partition: &Partition) -> String {
     let mut text = format!(
         "in-sync={} leader={}",
-        list_of(&partition.in_sync),
+        list_of(&partition.isr),
         somebody(partition.leader)
     );
-    if !partition.eligible.is_empty() {
-        write!(text, " eligible={}", list_of(&partition.eligible)).unwrap();
+    if !partition.elr.is_empty() {
+        write!(text, " eligible={}", list_of(&partition.elr)).unwrap();
     }
     if partition.last_known_leader.is_some() {
         write!(text, " last-known={}", somebody(partition.last_known_leader)).unwrap();

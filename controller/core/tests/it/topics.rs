@@ -59,10 +59,10 @@ fn what_the_creator_does_not_say_comes_from_the_controllers_file() {
     let mut world = world();
     let made = create(&mut world, named("orders")).unwrap();
     assert_eq!((made.partitions, made.replication_factor), (4, 2));
-    let topic = world.image().topic_named("orders").unwrap();
+    let topic = world.image().topic_by_name("orders").unwrap();
     assert_eq!(topic.id, made.topic);
     for partition in topic.partitions.values() {
-        assert_eq!(partition.in_sync, partition.replicas);
+        assert_eq!(partition.isr, partition.replicas);
         assert_eq!(partition.leader, Some(partition.replicas[0]));
         assert_eq!(partition.leader_epoch.0, 0);
         assert_eq!(partition.epoch.0, 0);
@@ -167,7 +167,7 @@ fn replicas_by_hand_are_kept_in_order_and_every_bad_list_is_refused() {
     }
     let made = create(&mut world, assigned(&[(1, &[2, 1]), (0, &[3, 1])])).unwrap();
     assert_eq!((made.partitions, made.replication_factor), (2, 2));
-    let topic = world.image().topic_named("orders").unwrap();
+    let topic = world.image().topic_by_name("orders").unwrap();
     let replicas: Vec<Vec<i32>> = topic
         .partitions
         .values()
@@ -185,9 +185,9 @@ fn a_fenced_broker_may_be_named_and_starts_out_of_sync_unless_all_are() {
     let refusal = create(&mut world, assigned(&[(0, &[3])])).unwrap_err();
     assert!(matches!(refusal, Refusal::InvalidReplicaAssignment(_)));
     create(&mut world, assigned(&[(0, &[3, 2])])).unwrap();
-    let topic = world.image().topic_named("orders").unwrap();
+    let topic = world.image().topic_by_name("orders").unwrap();
     let partition = topic.partitions.values().next().unwrap();
-    assert_eq!(partition.in_sync, [BrokerId(2)]);
+    assert_eq!(partition.isr, [BrokerId(2)]);
     assert_eq!(partition.leader, Some(BrokerId(2)));
 }
 
@@ -238,8 +238,8 @@ fn a_name_given_twice_has_one_answer_and_is_not_created() {
         .collect();
     answers.sort();
     assert_eq!(answers, [("once".to_owned(), false), ("twice".to_owned(), true)]);
-    assert!(world.image().topic_named("twice").is_none());
-    assert!(world.image().topic_named("once").is_some());
+    assert!(world.image().topic_by_name("twice").is_none());
+    assert!(world.image().topic_by_name("once").is_some());
 }
 
 #[test]
@@ -350,7 +350,7 @@ fn a_topic_hit_twice_is_kept_and_what_is_unknown_is_said_so() {
         (Some("a b"), None, Refusal::UnknownTopic { .. })
     ));
     assert!(matches!(refused[3], (None, Some(_), Refusal::UnknownTopicId(_))));
-    assert!(world.image().topic_named("orders").is_some());
+    assert!(world.image().topic_by_name("orders").is_some());
 }
 
 #[test]

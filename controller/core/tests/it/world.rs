@@ -19,10 +19,10 @@ use ids::{
 use metadata::batch::Provenance;
 use metadata::config::{ControllerSettings, NodeConfig};
 use metadata::feature;
-use metadata::image::{Image, LogReach, LogReport};
+use metadata::image::{Image, LogEndPosition, LogReport};
 use metadata::record::{Endpoint, Record, SecurityProtocol};
-use metadata::replay::Application;
-use metadata::testimony::{Doubt, Sign, Testimony};
+use metadata::replay::ReplayOutcome;
+use metadata::testimony::{FailureKind, Suspicion, WitnessReport};
 
 /// How often a broker of the test says that it lives.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
@@ -54,9 +54,9 @@ pub struct Process {
     pub beats: bool,
     pub stream: Option<StreamId>,
     /// Where its logs end, and what it knows to be committed. Of others it says nothing, as an older release does.
-    pub logs: BTreeMap<PartitionId, (LogReach, i64)>,
+    pub logs: BTreeMap<PartitionId, (LogEndPosition, i64)>,
     /// What it sees of others: how they do not answer, and since when.
-    sees: BTreeMap<BrokerId, Option<(Sign, Duration)>>,
+    sees: BTreeMap<BrokerId, Option<(FailureKind, Duration)>>,
     next_beat: Duration,
 }
 
@@ -157,7 +157,7 @@ impl World {
                 Effect::Publish(publication) => {
                     self.images.push(Arc::clone(&publication.image));
                     if let Some(published) = publication.batch
-                        && published.application == Application::Applied
+                        && published.application == ReplayOutcome::Applied
                     {
                         self.committed.extend(published.batch.records.iter().cloned());
                     }
@@ -320,7 +320,7 @@ impl World {
                 port: 9092,
                 security: SecurityProtocol::Plaintext,
             }],
-            features: feature::served(),
+            features: feature::supported_features(),
             rack,
             directories,
             previous_epoch: None,
@@ -364,7 +364,7 @@ impl World {
                     *id,
                     LogReport {
                         leader_epoch,
-                        reach,
+                        log_end: reach,
                         committed_end,
                     },
                 ))
@@ -384,22 +384,22 @@ impl World {
     }
 
     /// From now on a broker gets answers from another, or does not in this way. It says so at once.
-    pub fn sees(&mut self, witness: BrokerId, other: BrokerId, sign: Option<Sign>) {
+    pub fn sees(&mut self, witness: BrokerId, other: BrokerId, sign: Option<FailureKind>) {
         let process = self.processes.get_mut(&witness).unwrap();
         process.sees.insert(other, sign.map(|sign| (sign, self.now)));
         process.next_beat = self.now;
     }
 
-    fn testimony(&self, witness: BrokerId) -> Vec<Testimony> {
-        let doubt = |(sign, since): (Sign, Duration)| Doubt {
-            sign,
-            lasts: self.now - since,
+    fn testimony(&self, witness: BrokerId) -> Vec<WitnessReport> {
+        let doubt = |(sign, since): (FailureKind, Duration)| Suspicion {
+            kind: sign,
+            duration: self.now - since,
         };
         let seen = self.processes[&witness].sees.iter();
-        seen.map(|(broker, seen)| Testimony {
+        seen.map(|(broker, seen)| WitnessReport {
             broker: *broker,
             epoch: self.processes[broker].epoch,
-            doubt: seen.map(doubt),
+            suspicion: seen.map(doubt),
         })
         .collect()
     }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use ids::Term;
 use metadata::batch::MetadataBatch;
-use metadata::dump::dump;
+use metadata::dump::snapshot_records;
 use metadata::image::Image;
 use metadata::record::Record;
-use metadata::replay::Application;
+use metadata::replay::ReplayOutcome;
 
 use crate::history::{Fact, History};
 
@@ -20,7 +20,7 @@ pub fn checksum(batch: Option<&Bytes>) -> u32 {
 /// A checksum of an image.
 pub fn digest(image: &Image) -> u32 {
     let position = [image.next_offset.0.to_be_bytes(), image.last_term.0.to_be_bytes()].concat();
-    dump(image).fold(crc32c::crc32c(&position), |so_far, record| {
+    snapshot_records(image).fold(crc32c::crc32c(&position), |so_far, record| {
         crc32c::crc32c_append(so_far, &record.encode())
     })
 }
@@ -65,7 +65,7 @@ impl Replayed {
 
     fn apply(&mut self, image: &mut Image, batch: &MetadataBatch, term: Term) -> Result<(), String> {
         let application = image.apply(batch, term).map_err(|error| error.to_string())?;
-        if application != Application::Applied {
+        if application != ReplayOutcome::Applied {
             self.skipped += 1;
             return Ok(());
         }

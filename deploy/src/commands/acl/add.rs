@@ -64,7 +64,7 @@ pub async fn run(cluster: &mut Cluster, added: Vec<Acl>, style: Style) -> Result
 /// Resources that lose everybody else with the first rule about them. That it cannot be seen is no reason to fail.
 async fn closed_by(cluster: &mut Cluster, added: &[Acl]) -> BTreeSet<Pattern> {
     let mut named: BTreeSet<Pattern> = added.iter().map(Pattern::of).collect();
-    if !policy::of(cluster).await.authorizer.allows_what_no_rule_names {
+    if !policy::of(cluster).await.authorizer.allow_if_no_acl_found {
         return BTreeSet::new();
     }
     for pattern in named.clone() {

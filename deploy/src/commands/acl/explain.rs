@@ -3,7 +3,9 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use clap::Args;
-use metadata::access::{Acl, AclFilter, Acls, Asker, Operation, PatternFilter, Permission, Ruling, WILDCARD};
+use metadata::access::{
+    Acl, AclFilter, Acls, AuthContext, AuthorizationResult, Operation, PatternFilter, Permission, WILDCARD,
+};
 use metadata::principal::Principal;
 use serde::Serialize;
 
@@ -150,29 +152,29 @@ async fn rules(cluster: &mut Cluster, question: &Judged) -> Result<Option<Acls>,
 }
 
 fn answer(question: &Judged, acls: &Acls, policy: Policy) -> Result<Answer, Failure> {
-    let asker = Asker {
+    let asker = AuthContext {
         principal: &question.principal,
         host: question.address(acls)?,
     };
     let on = &question.on;
     let ruling = policy
         .authorizer
-        .rule(acls, asker, question.operation, on.resource_type, &on.name);
+        .authorize(acls, asker, question.operation, on.resource_type, &on.name);
     let said = |acl: &Acl| format!("by the rule \"{}\"", show::sentences([acl]).concat());
     let (because, rule, command) = match ruling {
-        Ruling::SuperUser => ("he is one of super.users".to_owned(), None, None),
-        Ruling::AllowedBy(acl) => (said(acl), Some(acl), None),
-        Ruling::Unnamed => (
+        AuthorizationResult::SuperUser => ("he is one of super.users".to_owned(), None, None),
+        AuthorizationResult::AllowedBy(acl) => (said(acl), Some(acl), None),
+        AuthorizationResult::NoAclFound => (
             "no rule names it, and allow.everyone.if.no.acl.found is on".to_owned(),
             None,
             None,
         ),
-        Ruling::DeniedBy(acl) => (
+        AuthorizationResult::DeniedBy(acl) => (
             format!("{}; this removes it, for whomever it is about:", said(acl)),
             Some(acl),
             Some(format!("millrace acl remove {}", show::options(acl))),
         ),
-        Ruling::NotAllowed => (
+        AuthorizationResult::DefaultDeny => (
             "no rule allows it; this adds one:".to_owned(),
             None,
             Some(format!("millrace acl add {}", show::options(&question.wish()))),
@@ -254,7 +256,7 @@ mod tests {
         Policy {
             authorizer: Authorizer {
                 super_users: super_users.iter().map(|user| user.parse().unwrap()).collect(),
-                allows_what_no_rule_names: is_open,
+                allow_if_no_acl_found: is_open,
             },
             unseen: unseen.map(str::to_owned),
         }

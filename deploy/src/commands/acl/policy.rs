@@ -76,7 +76,7 @@ fn read(told: &[Told]) -> Policy {
     Policy {
         authorizer: Authorizer {
             super_users: users_told.filter_map(|user| user.trim().parse().ok()).collect(),
-            allows_what_no_rule_names: open.is_some_and(|open| open.trim().eq_ignore_ascii_case("true")),
+            allow_if_no_acl_found: open.is_some_and(|open| open.trim().eq_ignore_ascii_case("true")),
         },
         unseen: (!hidden.is_empty()).then(|| {
             format!(
@@ -106,7 +106,7 @@ mod tests {
             .map(ToString::to_string)
             .collect();
         assert_eq!(names, ["User:CN=broker-1,O=Shop", "User:admin"]);
-        assert!(all.authorizer.allows_what_no_rule_names && all.unseen.is_none());
+        assert!(all.authorizer.allow_if_no_acl_found && all.unseen.is_none());
 
         let none = read(&[]);
         assert_eq!((none.authorizer, none.unseen), (Authorizer::default(), None));

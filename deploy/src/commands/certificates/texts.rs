@@ -115,7 +115,7 @@ mod tests {
         assert_eq!(config.warnings(), []);
         let settings = BrokerSettings::from_config(&config).unwrap();
         assert_eq!(settings.super_users, [broker.principal(), controller.principal()]);
-        assert!(settings.tls_to_controllers.is_some());
+        assert!(settings.controller_tls.is_some());
         let tls = settings.listeners[0].tls.as_ref().unwrap();
         assert_eq!(tls.client_auth, ClientAuth::Required);
         let key_store = Store::File {
@@ -131,7 +131,7 @@ mod tests {
         );
         let config = NodeConfig::resolve(Some(&text), &[], &[]).unwrap();
         let settings = ControllerSettings::from_config(&config).unwrap();
-        assert!(settings.listeners[0].tls.is_some() && settings.tls_to_controllers.is_some());
+        assert!(settings.listeners[0].tls.is_some() && settings.controller_tls.is_some());
     }
 
     #[test]

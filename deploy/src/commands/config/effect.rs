@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::config::{Layers, NodeConfig, NodeId, Role, Source, TopicSettings, catalogue};
+use metadata::config::{ConfigLayers, ConfigSource, NodeConfig, NodeId, Role, TopicSettings, catalogue};
 use serde::Serialize;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::DescribeConfigsResource;
@@ -50,8 +50,8 @@ impl Levels {
             .chain(&self.all)
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect();
-        let node = &NodeConfig::bare(Role::Broker, NodeId(0));
-        TopicSettings::effective(&Layers {
+        let node = &NodeConfig::with_defaults(Role::Broker, NodeId(0));
+        TopicSettings::effective(&ConfigLayers {
             topic,
             node_dynamic: &self.own,
             cluster: &cluster,
@@ -126,9 +126,8 @@ impl Effect {
     ) {
         for one in &topic.partitions {
             let name = || format!("{}-{}", topic.name, one.partition);
-            let is_short = |it: &TopicSettings| {
-                one.in_sync.len() < one.replicas.len().min(it.min_in_sync_replicas as usize)
-            };
+            let is_short =
+                |it: &TopicSettings| one.in_sync.len() < one.replicas.len().min(it.min_isr as usize);
             match one.leader {
                 Some(leader) if broker.is_none_or(|id| id == leader) && is_short(is) && !is_short(was) => {
                     self.under_min_in_sync.push(name())
@@ -262,7 +261,7 @@ async fn levels(cluster: &mut Cluster, broker: Option<i32>) -> Result<Levels, Fa
         result.error_message.as_deref(),
         &target.to_string(),
     )?;
-    let from = |source: Source| {
+    let from = |source: ConfigSource| {
         let said = result
             .configs
             .iter()
@@ -272,8 +271,8 @@ async fn levels(cluster: &mut Cluster, broker: Option<i32>) -> Result<Levels, Fa
             .collect()
     };
     Ok(Levels {
-        own: broker.map_or_else(Values::new, |_| from(Source::Broker)),
-        all: from(Source::Cluster),
-        file: from(Source::Static),
+        own: broker.map_or_else(Values::new, |_| from(ConfigSource::Broker)),
+        all: from(ConfigSource::Cluster),
+        file: from(ConfigSource::Static),
     })
 }

@@ -1,6 +1,6 @@
 //! `millrace config get`.
 
-use metadata::feature::MIN_IN_SYNC_REPLICAS;
+use metadata::feature::MIN_ISR_CONFIG;
 use serde::Serialize;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::{DescribeConfigsResource, DescribeConfigsResourceResult};
@@ -84,7 +84,7 @@ pub async fn run(
 
 /// Where a value comes from that perhaps nobody has set.
 fn origin(target: &Target, values: &[Value]) -> Option<&'static str> {
-    let is_shown = values.iter().any(|value| value.key == MIN_IN_SYNC_REPLICAS);
+    let is_shown = values.iter().any(|value| value.key == MIN_ISR_CONFIG);
     (*target == Target::Brokers && is_shown).then_some(
         "min.insync.replicas is always set for all brokers while eligible leader replicas are on, for they are counted by it: \
          the cluster writes it at its first start, with the value that its controllers have",

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use metadata::config::{Key, Scope, State, catalogue};
+use metadata::config::{Key, KeyState, Scope, catalogue};
 use wire::ErrorCode;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::{DescribeConfigsResource, DescribeConfigsResult};
@@ -74,7 +74,7 @@ pub async fn of(client: &mut Client, target: &Target, given: &[(String, String)]
 async fn without_effect(client: &mut Client, target: &Target, given: &[(String, String)]) -> Vec<Warning> {
     let scope = spelling::scope(target);
     let known = given.iter().filter_map(|(key, _)| catalogue().find(scope, key));
-    let suspects: Vec<&Key> = known.filter(|key| key.state == State::WithoutEffect).collect();
+    let suspects: Vec<&Key> = known.filter(|key| key.state == KeyState::Ignored).collect();
     if suspects.is_empty() {
         return Vec::new();
     }

@@ -91,9 +91,9 @@ async fn follow(quorum: Quorum, stage: Arc<Stage>, broker: BrokerId, seen: Arc<M
     let is_it = |change: &Change| {
         let topic = change
             .after
-            .topic_named(&stage.topic)
+            .topic_by_name(&stage.topic)
             .filter(|_| known < Some(change.after.next_offset.0));
-        topic.is_some_and(|topic| !topic.partitions.values().any(|it| it.in_sync.contains(&broker)))
+        topic.is_some_and(|topic| !topic.partitions.values().any(|it| it.isr.contains(&broker)))
     };
     loop {
         if let Ok(mut past) = Past::open(&quorum, Depth::Present).await {
@@ -104,9 +104,12 @@ async fn follow(quorum: Quorum, stage: Arc<Stage>, broker: BrokerId, seen: Arc<M
                     let ago = |wall_ms: i64| {
                         Duration::from_millis((stage.wall_ms() - wall_ms).try_into().unwrap_or(0))
                     };
-                    seen.decided = change
-                        .origin
-                        .map(|it| (now.saturating_sub(ago(it.by.wall_time_ms)), it.by.reason.clone()));
+                    seen.decided = change.origin.map(|it| {
+                        (
+                            now.saturating_sub(ago(it.provenance.wall_time_ms)),
+                            it.provenance.reason.clone(),
+                        )
+                    });
                     seen.committed = Some(now);
                     return;
                 }

@@ -5,7 +5,7 @@ mod what_if;
 use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
-use metadata::feature::{level_named, served, shown};
+use metadata::feature::{format_level, parse_level, supported_features};
 use serde_json::json;
 use wire::messages::update_features::FeatureUpdateKey;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest};
@@ -68,7 +68,7 @@ pub struct DowngradeArgs {
 
 fn level(text: &str) -> Result<(String, i16), String> {
     let (name, level) = pair(text)?;
-    level_named(&name, &level).map(|level| (name, level))
+    parse_level(&name, &level).map(|level| (name, level))
 }
 
 /// Carries out a command on feature levels.
@@ -80,7 +80,7 @@ pub async fn run(command: &FeaturesCommand, style: Style) -> Result<(), Failure>
         FeaturesCommand::Describe(at) => describe(at, style).await,
         FeaturesCommand::Upgrade(args) => {
             let newest = || {
-                served()
+                supported_features()
                     .into_iter()
                     .map(|(name, levels)| (name, levels.max))
                     .collect()
@@ -153,7 +153,7 @@ async fn describe(at: &Bootstrap, style: Style) -> Result<(), Failure> {
     });
     let row = |(name, levels): (&String, [i16; 3])| {
         std::iter::once(name.clone())
-            .chain(levels.map(|level| shown(name, level)))
+            .chain(levels.map(|level| format_level(name, level)))
             .collect()
     };
     match style {
@@ -193,8 +193,8 @@ async fn update(
         Style::Json => say_json(&changes.map(|(name, from, to)| json!({ "feature": name, "from": from, "to": to, "validated_only": validate_only })).collect::<Vec<_>>()),
         Style::Text => changes.for_each(|(name, from, to)| {
             say(&match from == to {
-                true => format!("{name} stays at {}", shown(name, to)),
-                false => format!("{name} {goes} from {} to {}", shown(name, from), shown(name, to)),
+                true => format!("{name} stays at {}", format_level(name, to)),
+                false => format!("{name} {goes} from {} to {}", format_level(name, from), format_level(name, to)),
             });
         }),
     }

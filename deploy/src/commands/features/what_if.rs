@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use metadata::feature::shown;
-use metadata::what_if::WhatIf;
+use metadata::feature::format_level;
+use metadata::what_if::UpgradePreview;
 use serde_json::{Value, json};
 
 use crate::cluster::past::{Depth, Past};
@@ -18,7 +18,7 @@ use crate::terminal::{Style, say, say_json};
 pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) -> Result<(), Failure> {
     let image = Past::open(quorum, Depth::Present).await?.walk(|_| {}).await?;
     if let Some((name, _)) = levels.iter().find(|(name, to)| **to < image.feature_level(name)) {
-        let now = shown(name, image.feature_level(name));
+        let now = format_level(name, image.feature_level(name));
         return Err(Failure::Refused(format!(
             "{name} is at {now}; `millrace features downgrade --dry-run` tries a lower level"
         )));
@@ -29,8 +29,8 @@ pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) ->
             .iter()
             .filter(|(name, to)| image.feature_level(name) < **to),
     );
-    let tried: Vec<WhatIf> = raised
-        .map(|(name, to)| WhatIf::of(&image, &controllers, name, *to))
+    let tried: Vec<UpgradePreview> = raised
+        .map(|(name, to)| UpgradePreview::new(&image, &controllers, name, *to))
         .collect();
     let is_blocked = tried.iter().any(|it| !it.blockers.is_empty());
     match style {
@@ -47,44 +47,44 @@ pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) ->
     if is_blocked { Err(Failure::No) } else { Ok(()) }
 }
 
-fn in_json(it: &WhatIf) -> Value {
+fn in_json(it: &UpgradePreview) -> Value {
     let blockers: Vec<Value> = it
         .blockers
         .iter()
-        .map(|it| json!({ "node": it.node, "why": it.why }))
+        .map(|it| json!({ "node": it.node, "why": it.reason }))
         .collect();
     json!({
-        "feature": it.feature, "from": it.from, "to": it.to, "blockers": blockers, "reversible": it.barred_by.is_empty(),
-        "barred_by": it.barred_by, "left_changed": it.left_changed, "allows": it.allows,
+        "feature": it.feature, "from": it.from, "to": it.to, "blockers": blockers, "reversible": it.downgrade_blockers.is_empty(),
+        "barred_by": it.downgrade_blockers, "left_changed": it.irreversible_changes, "allows": it.enables,
     })
 }
 
-fn lines(it: &WhatIf) -> Vec<String> {
+fn lines(it: &UpgradePreview) -> Vec<String> {
     let name = &it.feature;
     let mut lines = vec![format!(
         "{name}: from {} to {}",
-        shown(name, it.from),
-        shown(name, it.to)
+        format_level(name, it.from),
+        format_level(name, it.to)
     )];
     lines.extend(it.blockers.iter().map(|blocker| format!("  blocked: {blocker}")));
     lines.extend(
-        it.barred_by
+        it.downgrade_blockers
             .iter()
             .map(|why| format!("  cannot be undone: {why}")),
     );
     lines.extend(
-        it.left_changed
+        it.irreversible_changes
             .iter()
             .map(|change| format!("  stays after a downgrade: {change}")),
     );
-    if it.barred_by.is_empty() {
-        let until = match it.allows.is_empty() {
+    if it.downgrade_blockers.is_empty() {
+        let until = match it.enables.is_empty() {
             true => String::new(),
-            false => format!(", until there are {}", it.allows.join(", ")),
+            false => format!(", until there are {}", it.enables.join(", ")),
         };
         lines.push(format!(
             "  undone by `millrace features downgrade --feature {name}={}`{until}",
-            shown(name, it.from)
+            format_level(name, it.from)
         ));
     }
     lines

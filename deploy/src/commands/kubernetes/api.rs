@@ -113,7 +113,7 @@ impl InCluster {
         let trust = format!(
             "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={ACCOUNT}/ca.crt"
         );
-        let settings = ClientSettings::read(&trust)
+        let settings = ClientSettings::parse(&trust)
             .ok()
             .and_then(|settings| settings.tls);
         Ok(Self {

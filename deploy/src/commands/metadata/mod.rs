@@ -91,7 +91,7 @@ fn path(text: &str) -> Result<Path, String> {
         Some((kind @ ("topic" | "broker" | "group"), name)) => format!("{kind}s/{name}").parse::<Path>(),
         _ => text.parse(),
     };
-    match path.top().is_none_or(|top| TOP.contains(&top)) {
+    match path.first_segment().is_none_or(|top| TOP.contains(&top)) {
         true => Ok(path),
         false => Err(format!("a path begins with one of /{}", TOP.join(" /"))),
     }
@@ -248,8 +248,8 @@ async fn diff(past: Past, points: [Point; 2], path: &Path, style: Style) -> Resu
 }
 
 async fn blame(past: Past, path: &Path, style: Style) -> Result<(), Failure> {
-    let mut blame = Blame::of(path.clone());
-    past.walk(|step| blame.note(step)).await?;
+    let mut blame = Blame::new(path.clone());
+    past.walk(|step| blame.record_step(step)).await?;
     let view = |origin: Option<&Origin>| origin.map(OriginView::from);
     let lines = blame
         .last

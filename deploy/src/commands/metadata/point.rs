@@ -52,7 +52,7 @@ impl Point {
             Self::Offset(offset) => Some((step.after.next_offset.0 - 1).cmp(&offset)),
             Self::Time(millis) => {
                 let unit = if millis % 1000 == 0 { 1000 } else { 1 };
-                Some((step.origin.as_ref()?.by.wall_time_ms / unit).cmp(&(millis / unit)))
+                Some((step.origin.as_ref()?.provenance.wall_time_ms / unit).cmp(&(millis / unit)))
             }
             Self::Now => Some(std::cmp::Ordering::Less),
         }
@@ -90,11 +90,11 @@ impl Seek {
                 (None, _) => Err(format!("the history goes on at offset {last}")),
                 (Some(origin), _) if self.is_undated => Err(format!(
                     "the history goes on at {}",
-                    dated(origin.by.wall_time_ms)
+                    dated(origin.provenance.wall_time_ms)
                 )),
                 (Some(origin), _) if step.before.is_empty() => Err(format!(
                     "the cluster began at {}, with offset {last}",
-                    dated(origin.by.wall_time_ms)
+                    dated(origin.provenance.wall_time_ms)
                 )),
                 (Some(_), _) => Ok(step.before.clone()),
             });
@@ -141,14 +141,14 @@ mod tests {
             },
             records: vec![Record::ConfigChanged { resource, key, value }],
         };
-        Step::by_batch(before, &batch).unwrap()
+        Step::from_batch(before, &batch).unwrap()
     }
 
     /// Batches at 10, 20 and 50; one at 40 is not kept.
     fn at(text: &str) -> String {
         let first = step(&Image::default(), 10);
         let second = step(&first.after, 20);
-        let gap = Step::over_a_gap(&second.after, step(&second.after, 40).after);
+        let gap = Step::from_gap(&second.after, step(&second.after, 40).after);
         let last = step(&gap.after, 50);
         let mut seek = Seek::of(text.parse().unwrap());
         [&first, &second, &gap, &last]

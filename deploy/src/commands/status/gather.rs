@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use metadata::feature::MIN_IN_SYNC_REPLICAS;
+use metadata::feature::MIN_ISR_CONFIG;
 
 use super::args::StatusArgs;
 use super::partitions::{PartitionsView, judge, limits};
@@ -123,8 +123,8 @@ async fn partitions(
 ) -> Option<(PartitionsView, Vec<TopicView>)> {
     let topics = known("the partitions", ask::all_topics(client).await, unknown)?;
     let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
-    let configs = ask::topic_configs(client, &names, Some(&[MIN_IN_SYNC_REPLICAS])).await;
-    let limits = known(MIN_IN_SYNC_REPLICAS, configs, unknown).map(|configs| limits(&configs));
+    let configs = ask::topic_configs(client, &names, Some(&[MIN_ISR_CONFIG])).await;
+    let limits = known(MIN_ISR_CONFIG, configs, unknown).map(|configs| limits(&configs));
     let mut view = judge(&topics, limits.as_ref());
     leaderless::ask_who_may_lead(client, &mut view.leaderless).await;
     Some((view, topics))

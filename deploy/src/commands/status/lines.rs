@@ -1,6 +1,6 @@
 //! The state of a cluster as people read it.
 
-use metadata::feature::MIN_IN_SYNC_REPLICAS;
+use metadata::feature::MIN_ISR_CONFIG;
 
 use super::certificates::CertificateView;
 use super::disks::LogDirView;
@@ -84,7 +84,7 @@ fn partition_lines(partitions: Option<&PartitionsView>) -> Vec<String> {
     };
     let under = partitions.under_min_in_sync.as_deref();
     let mut lines = vec![format!(
-        "partitions: {}, without a leader {}, under {MIN_IN_SYNC_REPLICAS} {}, not on all replicas {}",
+        "partitions: {}, without a leader {}, under {MIN_ISR_CONFIG} {}, not on all replicas {}",
         partitions.count,
         partitions.leaderless.len(),
         under.map_or_else(|| "unknown".to_owned(), |few| few.len().to_string()),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::feature::MIN_IN_SYNC_REPLICAS;
+use metadata::feature::MIN_ISR_CONFIG;
 use serde::Serialize;
 
 use crate::cluster::ask::{ConfigView, PartitionView, TopicView};
@@ -43,8 +43,7 @@ pub struct PartitionTrouble {
 
 /// By topic, how many replicas must be in sync, where that is said.
 pub fn limits(configs: &BTreeMap<String, BTreeMap<String, ConfigView>>) -> BTreeMap<String, usize> {
-    let limit =
-        |keys: &BTreeMap<String, ConfigView>| keys.get(MIN_IN_SYNC_REPLICAS)?.value.as_ref()?.parse().ok();
+    let limit = |keys: &BTreeMap<String, ConfigView>| keys.get(MIN_ISR_CONFIG)?.value.as_ref()?.parse().ok();
     configs
         .iter()
         .filter_map(|(topic, keys)| Some((topic.clone(), limit(keys)?)))

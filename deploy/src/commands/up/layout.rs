@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 use host::{Disk, Entropy, LockGuard, OsClock, OsDisk, OsEntropy, replace_file, replace_private_file};
 use ids::properties::{parse_properties, render_property};
-use metadata::config::Warning;
+use metadata::config::ConfigWarning;
 
 use super::args::{LOCK, UpArgs};
 use super::found::{self, Found};
@@ -121,7 +121,7 @@ pub fn open(args: &UpArgs) -> Result<Layout, Failure> {
     })
 }
 
-fn warn(plan: &Plan, warnings: &[Warning], was_begun: bool) {
+fn warn(plan: &Plan, warnings: &[ConfigWarning], was_begun: bool) {
     warnings
         .iter()
         .for_each(|warning| tell(&format!("warning: {warning}")));

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use ids::properties::render_property;
 use metadata::config::{
-    BrokerSettings, ConfigError, ControllerSettings, NodeConfig, NodeId, Secret, Warning, environment_name,
-    is_filled_in,
+    BrokerSettings, ConfigError, ConfigWarning, ControllerSettings, NodeConfig, NodeId, Secret, env_var_name,
+    is_env_var_set,
 };
 
 use super::args::UpArgs;
@@ -51,7 +51,7 @@ const OWN_KEYS: [&str; 10] = [
 ];
 
 /// Read from a configuration only when the metadata log begins; from then on the log holds the cluster's value.
-pub const FIRST_START_KEYS: [&str; 1] = [metadata::feature::MIN_IN_SYNC_REPLICAS];
+pub const FIRST_START_KEYS: [&str; 1] = [metadata::feature::MIN_ISR_CONFIG];
 
 /// What a node is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -401,7 +401,7 @@ impl Plan {
     ///
     /// # Errors
     /// One line for each thing.
-    pub fn check(&self, environment: &[(String, String)]) -> Result<Vec<Warning>, Vec<String>> {
+    pub fn check(&self, environment: &[(String, String)]) -> Result<Vec<ConfigWarning>, Vec<String>> {
         let mut errors: Vec<String> = Vec::new();
         let mut warnings = Vec::new();
         for (key, value) in self
@@ -413,10 +413,10 @@ impl Plan {
                 "--set {key}={value}: `millrace up` gives this key to each node itself"
             ));
         }
-        for name in OWN_KEYS.map(environment_name) {
+        for name in OWN_KEYS.map(env_var_name) {
             if environment
                 .iter()
-                .any(|(given, value)| *given == name && is_filled_in(given, value))
+                .any(|(given, value)| *given == name && is_env_var_set(given, value))
             {
                 errors.push(format!("{name}: unset it, for it would reach every node"));
             }
@@ -637,20 +637,12 @@ mod tests {
                 Role::Broker => {
                     let broker = BrokerSettings::from_config(&config).unwrap();
                     let tls = broker.listeners.into_iter().map(|listener| listener.tls);
-                    (
-                        broker.super_users,
-                        tls.collect::<Vec<_>>(),
-                        broker.tls_to_controllers,
-                    )
+                    (broker.super_users, tls.collect::<Vec<_>>(), broker.controller_tls)
                 }
                 Role::Controller => {
                     let controller = ControllerSettings::from_config(&config).unwrap();
                     let tls = controller.listeners.into_iter().map(|listener| listener.tls);
-                    (
-                        controller.super_users,
-                        tls.collect(),
-                        controller.tls_to_controllers,
-                    )
+                    (controller.super_users, tls.collect(), controller.controller_tls)
                 }
             };
             assert_eq!(users.len(), 7, "the nodes and the operator");

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use host::{Disk as _, Entropy, OsDisk, replace_private_file};
 use ids::properties::{parse_properties, render_property};
-use metadata::config::{ClientSettings, LoginWith, Secret};
+use metadata::config::{ClientSettings, SaslCredentials, Secret};
 
 use super::password::{INITIAL_CREDENTIALS, MECHANISM, NAME, drawn, in_initial};
 use super::plan::{OPERATOR, Plan, Role};
@@ -53,9 +53,9 @@ pub fn prepare(plan: &mut Plan, entropy: &dyn Entropy) -> Result<(), Failure> {
 /// As it stands in his file, where he may have changed it.
 fn told_before(plan: &Plan) -> Option<Secret> {
     let text = text_of(plan.user_properties()?)?;
-    match ClientSettings::read(&text).ok()?.login?.with {
-        LoginWith::Password { password, .. } => Some(password),
-        LoginWith::Token(_) => None,
+    match ClientSettings::parse(&text).ok()?.sasl?.credentials {
+        SaslCredentials::Password { password, .. } => Some(password),
+        SaslCredentials::Token(_) => None,
     }
 }
 

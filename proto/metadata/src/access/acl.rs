@@ -9,6 +9,8 @@ pub const CLUSTER_NAME: &str = "kafka-cluster";
 
 /// A rule. Two rules that say the same are the same. The order of fields is the order in which rules are looked through.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(alias = "StandardAcl")]
+#[doc(alias = "AclBinding")]
 pub struct Acl {
     /// What kind of resource.
     pub resource_type: ResourceType,

@@ -13,6 +13,7 @@ use super::words::{PatternType, ResourceType};
 
 /// The rules of a cluster. A copy costs next to nothing.
 #[derive(Clone, Debug, Default)]
+#[doc(alias = "AclsImage")]
 pub struct Acls(OrdSet<Acl>);
 
 impl PartialEq for Acls {
@@ -67,7 +68,7 @@ impl Acls {
 
     /// Every rule that can be about a resource: by its name, by a beginning of it, or about all. `principal` takes only those about
     /// him.
-    pub(super) fn about<'a, 'b: 'a>(
+    pub(super) fn for_resource<'a, 'b: 'a>(
         &'b self,
         resource_type: ResourceType,
         name: &'a str,
@@ -76,32 +77,32 @@ impl Acls {
         let patterns = [(PatternType::Literal, name), (PatternType::Literal, WILDCARD)];
         // Whoever asks about `*` itself is told once.
         let patterns = patterns.into_iter().take(if name == WILDCARD { 1 } else { 2 });
-        let prefixes = Prefixes {
+        let prefixes = MatchingPrefixes {
             acls: self,
             resource_type,
             name: Some(name),
         };
         let prefixes = prefixes.map(|prefix| (PatternType::Prefixed, prefix));
-        patterns
-            .chain(prefixes)
-            .flat_map(move |(pattern_type, name)| self.naming(resource_type, pattern_type, name, principal))
+        patterns.chain(prefixes).flat_map(move |(pattern_type, name)| {
+            self.with_pattern(resource_type, pattern_type, name, principal)
+        })
     }
 
     /// Every rule with exactly this pattern.
-    fn naming<'a, 'b: 'a>(
+    fn with_pattern<'a, 'b: 'a>(
         &'b self,
         resource_type: ResourceType,
         pattern_type: PatternType,
         name: &'a str,
         principal: Option<&'a str>,
     ) -> impl Iterator<Item = &'b Acl> + use<'a, 'b> {
-        let from = Place {
+        let start = LowerBound {
             resource_type,
             pattern_type,
             name,
             principal: principal.unwrap_or_default(),
         };
-        self.from(from).take_while(move |acl| {
+        self.range_from(start).take_while(move |acl| {
             acl.resource_type == resource_type
                 && acl.pattern_type == pattern_type
                 && acl.name == name
@@ -116,11 +117,12 @@ impl Acls {
             return Box::new(self.iter().filter(|acl| filter.matches(acl)));
         };
         let types = ResourceType::ALL.iter().copied();
-        let types = types.filter(|held| filter.resource_type.is_none_or(|wanted| wanted == *held));
+        let types =
+            types.filter(|candidate| filter.resource_type.is_none_or(|expected| expected == *candidate));
         match filter.pattern {
             PatternFilter::Match => Box::new(
                 types
-                    .flat_map(move |resource_type| self.about(resource_type, name, None))
+                    .flat_map(move |resource_type| self.for_resource(resource_type, name, None))
                     .filter(|acl| filter.matches(acl)),
             ),
             PatternFilter::Any | PatternFilter::Only(_) => Box::new(
@@ -130,81 +132,86 @@ impl Acls {
                             .iter()
                             .map(move |pattern| (resource_type, *pattern))
                     })
-                    .flat_map(move |(resource_type, pattern)| self.naming(resource_type, pattern, name, None))
+                    .flat_map(move |(resource_type, pattern)| {
+                        self.with_pattern(resource_type, pattern, name, None)
+                    })
                     .filter(|acl| filter.matches(acl)),
             ),
         }
     }
 
     /// Every rule about resources of a type.
-    pub(super) fn of_type(&self, resource_type: ResourceType) -> impl Iterator<Item = &Acl> {
-        let first = Place {
+    pub(super) fn for_resource_type(&self, resource_type: ResourceType) -> impl Iterator<Item = &Acl> {
+        let first = LowerBound {
             resource_type,
             pattern_type: PatternType::Literal,
             name: "",
             principal: "",
         };
-        self.from(first)
+        self.range_from(first)
             .take_while(move |acl| acl.resource_type == resource_type)
     }
 
-    fn from<'a>(&'a self, place: Place<'_>) -> impl Iterator<Item = &'a Acl> + use<'a> {
-        self.0.range((Bound::Included(place), Bound::Unbounded))
+    fn range_from<'a>(&'a self, bound: LowerBound<'_>) -> impl Iterator<Item = &'a Acl> + use<'a> {
+        self.0.range((Bound::Included(bound), Bound::Unbounded))
     }
 }
 
 /// Where in the order the rules of a principal about a pattern begin.
 #[derive(Clone, Copy, Debug)]
-struct Place<'a> {
+struct LowerBound<'a> {
     resource_type: ResourceType,
     pattern_type: PatternType,
     name: &'a str,
     principal: &'a str,
 }
 
-impl Equivalent<Acl> for Place<'_> {
+impl Equivalent<Acl> for LowerBound<'_> {
     fn equivalent(&self, acl: &Acl) -> bool {
         self.compare(acl) == Ordering::Equal
     }
 }
 
-impl Comparable<Acl> for Place<'_> {
+impl Comparable<Acl> for LowerBound<'_> {
     /// A place stands before every rule that begins there.
     fn compare(&self, acl: &Acl) -> Ordering {
-        let place = (self.resource_type, self.pattern_type, self.name, self.principal);
-        let held = (
+        let bound = (self.resource_type, self.pattern_type, self.name, self.principal);
+        let candidate = (
             acl.resource_type,
             acl.pattern_type,
             acl.name.as_str(),
             acl.principal.as_str(),
         );
-        place.cmp(&held).then(Ordering::Less)
+        bound.cmp(&candidate).then(Ordering::Less)
     }
 }
 
 /// The beginnings of a name that rules name, the longest first. Found from one to the next, so that it does not matter how many
 /// rules there are.
-struct Prefixes<'a> {
+struct MatchingPrefixes<'a> {
     acls: &'a Acls,
     resource_type: ResourceType,
     /// What is left to be looked at.
     name: Option<&'a str>,
 }
 
-impl<'a> Iterator for Prefixes<'a> {
+impl<'a> Iterator for MatchingPrefixes<'a> {
     type Item = &'a str;
 
     fn next(&mut self) -> Option<&'a str> {
         loop {
             let name = self.name?;
-            let past = PastName(self.resource_type, name);
-            let mut before = self.acls.0.range((Bound::Unbounded, Bound::Included(past)));
-            let held = before.next_back().filter(|acl| {
+            let upper_bound = PrefixUpperBound(self.resource_type, name);
+            let mut before = self
+                .acls
+                .0
+                .range((Bound::Unbounded, Bound::Included(upper_bound)));
+            let candidate = before.next_back().filter(|acl| {
                 acl.resource_type == self.resource_type && acl.pattern_type == PatternType::Prefixed
             })?;
-            let shared = name.bytes().zip(held.name.bytes());
+            let shared = name.bytes().zip(candidate.name.bytes());
             let shared = shared.take_while(|(left, right)| left == right).count();
-            if shared == held.name.len() {
+            if shared == candidate.name.len() {
                 // No rule begins with nothing, so the next one is shorter.
                 self.name = shared
                     .checked_sub(1)
@@ -217,19 +224,19 @@ impl<'a> Iterator for Prefixes<'a> {
 }
 
 /// Behind every rule about names that begin so, up to exactly this name.
-struct PastName<'a>(ResourceType, &'a str);
+struct PrefixUpperBound<'a>(ResourceType, &'a str);
 
-impl Equivalent<Acl> for PastName<'_> {
+impl Equivalent<Acl> for PrefixUpperBound<'_> {
     fn equivalent(&self, acl: &Acl) -> bool {
         self.compare(acl) == Ordering::Equal
     }
 }
 
-impl Comparable<Acl> for PastName<'_> {
+impl Comparable<Acl> for PrefixUpperBound<'_> {
     fn compare(&self, acl: &Acl) -> Ordering {
-        let held = (acl.resource_type, acl.pattern_type, acl.name.as_str());
+        let candidate = (acl.resource_type, acl.pattern_type, acl.name.as_str());
         (self.0, PatternType::Prefixed, self.1)
-            .cmp(&held)
+            .cmp(&candidate)
             .then(Ordering::Greater)
     }
 }

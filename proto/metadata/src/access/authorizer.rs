@@ -5,25 +5,27 @@ use core::net::IpAddr;
 
 use super::acl::{Acl, WILDCARD};
 use super::acls::Acls;
-use super::hosts::covers;
+use super::hosts::host_matches;
 use super::words::{Operation, PatternType, Permission, ResourceType};
 use crate::principal::Principal;
 
 /// Everybody, as a rule names him.
-const EVERYBODY: &str = "User:*";
+const WILDCARD_PRINCIPAL: &str = "User:*";
 
 /// How a cluster decides, beside its rules.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "StandardAuthorizer")]
 pub struct Authorizer {
     /// `super.users`: they may do everything.
     pub super_users: Vec<Principal>,
     /// `allow.everyone.if.no.acl.found`: what no rule names is open to everybody.
-    pub allows_what_no_rule_names: bool,
+    pub allow_if_no_acl_found: bool,
 }
 
 /// Who asks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Asker<'a> {
+#[doc(alias = "AuthorizableRequestContext")]
+pub struct AuthContext<'a> {
     /// As whom he is known.
     pub principal: &'a Principal,
     /// From where.
@@ -32,7 +34,7 @@ pub struct Asker<'a> {
 
 /// What was decided, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ruling<'a> {
+pub enum AuthorizationResult<'a> {
     /// He is one of `super.users`.
     SuperUser,
     /// A rule forbids it; none that allows it counts.
@@ -40,16 +42,21 @@ pub enum Ruling<'a> {
     /// A rule allows it.
     AllowedBy(&'a Acl),
     /// No rule names the resource, and what none names is open.
-    Unnamed,
+    NoAclFound,
     /// No rule allows it.
-    NotAllowed,
+    DefaultDeny,
 }
 
-impl Ruling<'_> {
+impl AuthorizationResult<'_> {
     /// Whether he may.
     #[must_use]
     pub fn is_allowed(self) -> bool {
-        matches!(self, Ruling::SuperUser | Ruling::AllowedBy(_) | Ruling::Unnamed)
+        matches!(
+            self,
+            AuthorizationResult::SuperUser
+                | AuthorizationResult::AllowedBy(_)
+                | AuthorizationResult::NoAclFound
+        )
     }
 }
 
@@ -62,28 +69,29 @@ impl Authorizer {
 
     /// Decides whether somebody may do something to a resource.
     #[must_use]
-    pub fn rule<'a>(
+    pub fn authorize<'a>(
         &self,
         acls: &'a Acls,
-        asker: Asker<'_>,
+        context: AuthContext<'_>,
         operation: Operation,
         resource_type: ResourceType,
         name: &str,
-    ) -> Ruling<'a> {
-        if self.is_super_user(asker.principal) {
-            return Ruling::SuperUser;
+    ) -> AuthorizationResult<'a> {
+        if self.is_super_user(context.principal) {
+            return AuthorizationResult::SuperUser;
         }
-        let own = asker.principal.to_string();
+        let principal_name = context.principal.to_string();
         let mut allowed = None;
-        for principal in [own.as_str(), EVERYBODY] {
-            let about = acls.about(resource_type, name, Some(principal));
-            for acl in about.filter(|acl| covers(&acl.host, asker.host)) {
+        for principal in [principal_name.as_str(), WILDCARD_PRINCIPAL] {
+            let matching = acls.for_resource(resource_type, name, Some(principal));
+            for acl in matching.filter(|acl| host_matches(&acl.host, context.host)) {
                 match acl.permission {
-                    Permission::Deny if is_word_for(acl.operation, operation) => {
-                        return Ruling::DeniedBy(acl);
+                    Permission::Deny if operation_matches(acl.operation, operation) => {
+                        return AuthorizationResult::DeniedBy(acl);
                     }
                     Permission::Allow
-                        if is_word_for(acl.operation, operation) || acl.operation.implies(operation) =>
+                        if operation_matches(acl.operation, operation)
+                            || acl.operation.implies(operation) =>
                     {
                         allowed.get_or_insert(acl);
                     }
@@ -92,45 +100,45 @@ impl Authorizer {
             }
         }
         match allowed {
-            Some(acl) => Ruling::AllowedBy(acl),
+            Some(acl) => AuthorizationResult::AllowedBy(acl),
             // Any rule about the resource ends this, also another user's.
-            None if self.allows_what_no_rule_names
-                && acls.about(resource_type, name, None).next().is_none() =>
+            None if self.allow_if_no_acl_found
+                && acls.for_resource(resource_type, name, None).next().is_none() =>
             {
-                Ruling::Unnamed
+                AuthorizationResult::NoAclFound
             }
-            None => Ruling::NotAllowed,
+            None => AuthorizationResult::DefaultDeny,
         }
     }
 
     /// Whether there can be a resource of a type to which somebody may do something (R4.57): an idempotent producer need not say
     /// where he will write.
     #[must_use]
-    pub fn allows_some(
+    pub fn authorize_by_resource_type(
         &self,
         acls: &Acls,
-        asker: Asker<'_>,
+        context: AuthContext<'_>,
         operation: Operation,
         resource_type: ResourceType,
     ) -> bool {
-        if self.is_super_user(asker.principal) {
+        if self.is_super_user(context.principal) {
             return true;
         }
-        let own = asker.principal.to_string();
-        let counts = |acl: &&Acl| {
-            (acl.principal == own || acl.principal == EVERYBODY)
-                && is_word_for(acl.operation, operation)
-                && covers(&acl.host, asker.host)
+        let principal_name = context.principal.to_string();
+        let applies = |acl: &&Acl| {
+            (acl.principal == principal_name || acl.principal == WILDCARD_PRINCIPAL)
+                && operation_matches(acl.operation, operation)
+                && host_matches(&acl.host, context.host)
         };
         let (mut denied, mut allowed): (Vec<&Acl>, Vec<&Acl>) = (Vec::new(), Vec::new());
-        for acl in acls.of_type(resource_type).filter(counts) {
+        for acl in acls.for_resource_type(resource_type).filter(applies) {
             match acl.permission {
                 Permission::Deny => denied.push(acl),
                 Permission::Allow => allowed.push(acl),
             }
         }
-        let is_all = |acl: &&Acl| acl.pattern_type == PatternType::Literal && acl.name == WILDCARD;
-        if denied.iter().any(is_all) {
+        let is_wildcard = |acl: &&Acl| acl.pattern_type == PatternType::Literal && acl.name == WILDCARD;
+        if denied.iter().any(is_wildcard) {
             return false;
         }
         let is_dominated = |acl: &Acl| {
@@ -139,11 +147,11 @@ impl Authorizer {
                 PatternType::Literal => acl.pattern_type == PatternType::Literal && acl.name == denied.name,
             })
         };
-        let is_open = allowed.iter().any(|acl| is_all(acl) || !is_dominated(acl));
-        is_open || (self.allows_what_no_rule_names && acls.of_type(resource_type).next().is_none())
+        let any_allowed = allowed.iter().any(|acl| is_wildcard(acl) || !is_dominated(acl));
+        any_allowed || (self.allow_if_no_acl_found && acls.for_resource_type(resource_type).next().is_none())
     }
 }
 
-fn is_word_for(said: Operation, asked: Operation) -> bool {
-    said == Operation::All || said == asked
+fn operation_matches(granted: Operation, requested: Operation) -> bool {
+    granted == Operation::All || granted == requested
 }

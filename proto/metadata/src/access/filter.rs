@@ -5,6 +5,7 @@ use super::words::{Operation, PatternType, Permission, ResourceType};
 
 /// A filter; `None` is any.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "AclBindingFilter")]
 pub struct AclFilter {
     /// What kind of resource.
     pub resource_type: Option<ResourceType>,
@@ -42,22 +43,27 @@ const MATCH: i8 = 2;
 impl AclFilter {
     /// A filter by Kafka's numbers, for every name, principal and host; `None` where a number means nothing.
     #[must_use]
-    pub fn numbered(resource_type: i8, pattern_type: i8, operation: i8, permission: i8) -> Option<AclFilter> {
-        fn word<T>(number: i8, numbered: fn(i8) -> Option<T>) -> Option<Option<T>> {
+    pub fn from_numbers(
+        resource_type: i8,
+        pattern_type: i8,
+        operation: i8,
+        permission: i8,
+    ) -> Option<AclFilter> {
+        fn parse_field<T>(number: i8, parse: fn(i8) -> Option<T>) -> Option<Option<T>> {
             match number {
                 ANY => Some(None),
-                number => numbered(number).map(Some),
+                number => parse(number).map(Some),
             }
         }
         Some(AclFilter {
-            resource_type: word(resource_type, ResourceType::numbered)?,
+            resource_type: parse_field(resource_type, ResourceType::numbered)?,
             pattern: match pattern_type {
                 ANY => PatternFilter::Any,
                 MATCH => PatternFilter::Match,
                 number => PatternFilter::Only(PatternType::numbered(number)?),
             },
-            operation: word(operation, Operation::numbered)?,
-            permission: word(permission, Permission::numbered)?,
+            operation: parse_field(operation, Operation::numbered)?,
+            permission: parse_field(permission, Permission::numbered)?,
             ..AclFilter::default()
         })
     }
@@ -65,20 +71,20 @@ impl AclFilter {
     /// Whether it lets a rule through.
     #[must_use]
     pub fn matches(&self, acl: &Acl) -> bool {
-        fn is<T: PartialEq>(wanted: Option<T>, held: T) -> bool {
-            wanted.is_none_or(|wanted| wanted == held)
+        fn field_matches<T: PartialEq>(expected: Option<T>, actual: T) -> bool {
+            expected.is_none_or(|expected| expected == actual)
         }
-        is(self.resource_type, acl.resource_type)
-            && is(self.principal.as_deref(), acl.principal.as_str())
-            && is(self.host.as_deref(), acl.host.as_str())
-            && is(self.operation, acl.operation)
-            && is(self.permission, acl.permission)
-            && self.names(acl)
+        field_matches(self.resource_type, acl.resource_type)
+            && field_matches(self.principal.as_deref(), acl.principal.as_str())
+            && field_matches(self.host.as_deref(), acl.host.as_str())
+            && field_matches(self.operation, acl.operation)
+            && field_matches(self.permission, acl.permission)
+            && self.matches_pattern(acl)
     }
 
-    fn names(&self, acl: &Acl) -> bool {
-        if let PatternFilter::Only(wanted) = self.pattern
-            && wanted != acl.pattern_type
+    fn matches_pattern(&self, acl: &Acl) -> bool {
+        if let PatternFilter::Only(expected) = self.pattern
+            && expected != acl.pattern_type
         {
             return false;
         }

@@ -5,15 +5,15 @@ use core::net::IpAddr;
 use super::acl::WILDCARD;
 
 /// Whether `host` of a rule covers an address (R4.54). A host that is neither an address nor a range covers nothing, as in Kafka.
-pub(super) fn covers(host: &str, from: IpAddr) -> bool {
+pub(super) fn host_matches(host: &str, client_address: IpAddr) -> bool {
     if host == WILDCARD {
         return true;
     }
     match host.split_once('/') {
         None => host
             .parse()
-            .is_ok_and(|named: IpAddr| named.to_canonical() == from.to_canonical()),
-        Some(_) => read_range(host).is_some_and(|range| range.has(from)),
+            .is_ok_and(|address: IpAddr| address.to_canonical() == client_address.to_canonical()),
+        Some(_) => parse_cidr(host).is_some_and(|range| range.contains(client_address)),
     }
 }
 
@@ -31,11 +31,11 @@ pub enum HostKind {
 impl HostKind {
     /// What this text is.
     #[must_use]
-    pub fn of(host: &str) -> HostKind {
+    pub fn classify(host: &str) -> HostKind {
         match host {
             "" => HostKind::Malformed,
             host if !host.contains('/') => HostKind::Plain,
-            host if read_range(host).is_some() => HostKind::Range,
+            host if parse_cidr(host).is_some() => HostKind::Range,
             _ => HostKind::Malformed,
         }
     }
@@ -43,23 +43,23 @@ impl HostKind {
 
 /// Addresses that begin with the same bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Range {
+struct CidrRange {
     base: IpAddr,
     bits: u32,
 }
 
 /// Reads `address/bits`.
-fn read_range(text: &str) -> Option<Range> {
+fn parse_cidr(text: &str) -> Option<CidrRange> {
     let (base, bits) = text.split_once('/')?;
     let base = base.parse::<IpAddr>().ok()?.to_canonical();
     let is_number = !bits.is_empty() && bits.bytes().all(|byte| byte.is_ascii_digit());
     let bits = is_number.then(|| bits.parse().ok())??;
     let width = if base.is_ipv4() { 32 } else { 128 };
-    (bits <= width).then_some(Range { base, bits })
+    (bits <= width).then_some(CidrRange { base, bits })
 }
 
-impl Range {
-    fn has(self, address: IpAddr) -> bool {
+impl CidrRange {
+    fn contains(self, address: IpAddr) -> bool {
         match (self.base, address.to_canonical()) {
             (IpAddr::V4(base), IpAddr::V4(address)) => {
                 let differing = base.to_bits() ^ address.to_bits();

@@ -1,7 +1,7 @@
 //! Who may do what, and how much: the rules, credentials and quotas that the metadata log holds, and what follows from them.
 //!
 //! Reading order: [`words`] (Kafka's words and numbers), [`acl`] (a rule and what it matches), [`acls`] (all rules, quick to
-//! look through), [`authorizer`] (what is decided by them), [`quota`] and [`scram`]. Must not know who asks over which
+//! look through), [`authorizer`] (what is decided by them), [`encode_quota`] and [`scram`]. Must not know who asks over which
 //! connection.
 
 pub mod acl;
@@ -15,16 +15,16 @@ pub mod words;
 
 pub use acl::{Acl, CLUSTER_NAME, WILDCARD};
 pub use acls::Acls;
-pub use authorizer::{Asker, Authorizer, Ruling};
+pub use authorizer::{AuthContext, AuthorizationResult, Authorizer};
 pub use filter::{AclFilter, PatternFilter};
 pub use hosts::HostKind;
-pub use quota::{EntityKind, EntityName, QuotaEntity, QuotaKey, Quotas, Rate, address_name};
+pub use quota::{EntityKind, EntityName, QuotaEntity, QuotaKey, Quotas, Rate, canonical_ip};
 pub use scram::{ITERATIONS_MAX, ITERATIONS_MIN, ScramCredential, ScramCredentials, ScramMechanism};
 pub use words::{Operation, PatternType, Permission, ResourceType};
 
 /// All of it, as it stands in an image.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Access {
+pub struct SecurityImage {
     /// The rules.
     pub acls: Acls,
     /// The quotas.
@@ -33,15 +33,15 @@ pub struct Access {
     pub scram: ScramCredentials,
     /// The credentials that the controllers' configuration begins a cluster with were written: never again, or a deleted user
     /// would come back.
-    pub is_begun: bool,
+    pub is_bootstrapped: bool,
 }
 
-impl Access {
+impl SecurityImage {
     /// How many rules, entities with quotas and users became different on the way to `after`.
     #[must_use]
-    pub fn changes_until(&self, after: &Access) -> usize {
+    pub fn count_changes(&self, after: &SecurityImage) -> usize {
         self.acls.difference(&after.acls).count()
-            + self.quotas.changes_until(&after.quotas)
-            + self.scram.changes_until(&after.scram)
+            + self.quotas.count_changes(&after.quotas)
+            + self.scram.count_changes(&after.scram)
     }
 }

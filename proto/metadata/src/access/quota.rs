@@ -37,6 +37,7 @@ pub enum EntityName {
 
 /// Whom a quota is for.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(alias = "ClientQuotaEntity")]
 pub enum QuotaEntity {
     /// A user, whatever his programs call themselves.
     User(EntityName),
@@ -75,7 +76,7 @@ impl EntityKind {
 
     /// The kind of this word, if there is one.
     #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 }
@@ -83,7 +84,11 @@ impl EntityKind {
 impl QuotaEntity {
     /// The entity of these parts; `None` where they do not go together.
     #[must_use]
-    pub fn of(user: Option<EntityName>, client: Option<EntityName>, ip: Option<EntityName>) -> Option<Self> {
+    pub fn from_parts(
+        user: Option<EntityName>,
+        client: Option<EntityName>,
+        ip: Option<EntityName>,
+    ) -> Option<Self> {
         match (user, client, ip) {
             (Some(user), None, None) => Some(Self::User(user)),
             (None, Some(client), None) => Some(Self::Client(client)),
@@ -95,7 +100,7 @@ impl QuotaEntity {
 
     /// What names this entity, by the kind of part.
     #[must_use]
-    pub fn part(&self, kind: EntityKind) -> Option<&EntityName> {
+    pub fn component(&self, kind: EntityKind) -> Option<&EntityName> {
         match (kind, self) {
             (EntityKind::User, Self::User(name) | Self::UserClient(name, _))
             | (EntityKind::Client, Self::Client(name) | Self::UserClient(_, name))
@@ -107,7 +112,7 @@ impl QuotaEntity {
 
 /// An address as the name of an entity: always written in the same way, so that it is found however it was given.
 #[must_use]
-pub fn address_name(text: &str) -> Option<String> {
+pub fn canonical_ip(text: &str) -> Option<String> {
     let address: IpAddr = text.parse().ok()?;
     Some(address.to_canonical().to_string())
 }
@@ -151,13 +156,13 @@ impl QuotaKey {
 
     /// Whether it is for addresses, and not for users and client ids (R4.31).
     #[must_use]
-    pub const fn is_for_addresses(self) -> bool {
+    pub const fn is_ip_quota(self) -> bool {
         matches!(self, Self::ConnectionCreationRate)
     }
 
     /// The highest limit where only whole numbers are limits.
     #[must_use]
-    pub const fn whole_up_to(self) -> Option<f64> {
+    pub const fn integer_max(self) -> Option<f64> {
         match self {
             Self::ProducerByteRate | Self::ConsumerByteRate => Some(i64::MAX as f64),
             Self::ConnectionCreationRate => Some(i32::MAX as f64),
@@ -167,13 +172,14 @@ impl QuotaKey {
 
     /// The key of this name, if there is one.
     #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|key| key.name() == name)
     }
 }
 
 /// The quotas of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "ClientQuotasImage")]
 pub struct Quotas(OrdMap<QuotaEntity, Arc<BTreeMap<QuotaKey, Rate>>>);
 
 impl Quotas {
@@ -192,7 +198,7 @@ impl Quotas {
 
     /// The limits of one entity.
     #[must_use]
-    pub fn of(&self, entity: &QuotaEntity) -> Option<&BTreeMap<QuotaKey, Rate>> {
+    pub fn get(&self, entity: &QuotaEntity) -> Option<&BTreeMap<QuotaKey, Rate>> {
         self.0.get(entity).map(AsRef::as_ref)
     }
 
@@ -201,7 +207,7 @@ impl Quotas {
         self.0.iter().map(|(entity, limits)| (entity, limits.as_ref()))
     }
 
-    pub(super) fn changes_until(&self, after: &Self) -> usize {
+    pub(super) fn count_changes(&self, after: &Self) -> usize {
         self.0.diff(&after.0).count()
     }
 
@@ -230,27 +236,27 @@ impl Quotas {
             QuotaEntity::Client(client),
             QuotaEntity::Client(Default),
         ];
-        self.first(key, candidates)
+        self.first_match(key, candidates)
     }
 
     /// The limit that holds for new connections from an address.
     #[must_use]
     pub fn for_address(&self, address: &str) -> Option<(QuotaEntity, Rate)> {
-        let address = address_name(address).unwrap_or_else(|| address.to_owned());
+        let address = canonical_ip(address).unwrap_or_else(|| address.to_owned());
         let candidates = [
             QuotaEntity::Ip(EntityName::Named(address)),
             QuotaEntity::Ip(EntityName::Default),
         ];
-        self.first(QuotaKey::ConnectionCreationRate, candidates)
+        self.first_match(QuotaKey::ConnectionCreationRate, candidates)
     }
 
-    fn first<const N: usize>(
+    fn first_match<const N: usize>(
         &self,
         key: QuotaKey,
         candidates: [QuotaEntity; N],
     ) -> Option<(QuotaEntity, Rate)> {
         candidates.into_iter().find_map(|entity| {
-            let rate = self.of(&entity)?.get(&key).copied()?;
+            let rate = self.get(&entity)?.get(&key).copied()?;
             Some((entity, rate))
         })
     }

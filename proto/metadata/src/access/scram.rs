@@ -33,7 +33,7 @@ impl ScramMechanism {
 
     /// The mechanism of a number, if there is one.
     #[must_use]
-    pub fn numbered(number: i8) -> Option<Self> {
+    pub fn from_number(number: i8) -> Option<Self> {
         Self::ALL
             .into_iter()
             .find(|mechanism| mechanism.number() == number)
@@ -60,6 +60,7 @@ impl ScramMechanism {
 
 /// What a user logs in with by one mechanism.
 #[derive(Clone, PartialEq, Eq)]
+#[doc(alias = "ScramCredentialData")]
 pub struct ScramCredential {
     /// Told to whoever logs in.
     pub salt: Bytes,
@@ -82,40 +83,43 @@ impl fmt::Debug for ScramCredential {
 
 /// The credentials of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "ScramImage")]
 pub struct ScramCredentials(OrdMap<String, Arc<BTreeMap<ScramMechanism, ScramCredential>>>);
 
 impl ScramCredentials {
     /// Sets or removes one.
     pub fn set(&mut self, user: &str, mechanism: ScramMechanism, credential: Option<ScramCredential>) {
-        let mut held = self.0.get(user).cloned().unwrap_or_default();
+        let mut credentials = self.0.get(user).cloned().unwrap_or_default();
         match credential {
-            Some(credential) => Arc::make_mut(&mut held).insert(mechanism, credential),
-            None => Arc::make_mut(&mut held).remove(&mechanism),
+            Some(credential) => Arc::make_mut(&mut credentials).insert(mechanism, credential),
+            None => Arc::make_mut(&mut credentials).remove(&mechanism),
         };
-        match held.is_empty() {
+        match credentials.is_empty() {
             true => self.0.remove(user),
-            false => self.0.insert(user.to_owned(), held),
+            false => self.0.insert(user.to_owned(), credentials),
         };
     }
 
-    pub(super) fn changes_until(&self, after: &Self) -> usize {
+    pub(super) fn count_changes(&self, after: &Self) -> usize {
         self.0.diff(&after.0).count()
     }
 
     /// All of a user.
     #[must_use]
-    pub fn of(&self, user: &str) -> Option<&BTreeMap<ScramMechanism, ScramCredential>> {
+    pub fn for_user(&self, user: &str) -> Option<&BTreeMap<ScramMechanism, ScramCredential>> {
         self.0.get(user).map(AsRef::as_ref)
     }
 
     /// That of a user for one mechanism.
     #[must_use]
     pub fn get(&self, user: &str, mechanism: ScramMechanism) -> Option<&ScramCredential> {
-        self.of(user)?.get(&mechanism)
+        self.for_user(user)?.get(&mechanism)
     }
 
     /// Every user with his credentials, in order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &BTreeMap<ScramMechanism, ScramCredential>)> {
-        self.0.iter().map(|(user, held)| (user.as_str(), held.as_ref()))
+        self.0
+            .iter()
+            .map(|(user, credentials)| (user.as_str(), credentials.as_ref()))
     }
 }

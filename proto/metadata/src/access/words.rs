@@ -117,8 +117,8 @@ words! {
 impl Operation {
     /// Whether a rule that allows `self` also allows `asked` (R4.55). One that denies never goes further than its word.
     #[must_use]
-    pub fn implies(self, asked: Operation) -> bool {
-        match asked {
+    pub fn implies(self, requested: Operation) -> bool {
+        match requested {
             Operation::Describe => matches!(
                 self,
                 Operation::Read | Operation::Write | Operation::Delete | Operation::Alter

@@ -1,7 +1,7 @@
 //! Rules, quotas and credentials as stored shapes, and back.
 
 use super::error::DecodeError;
-use super::fields::Fields;
+use super::fields::FieldReader;
 use super::messages;
 use crate::access::{
     Acl, EntityKind, EntityName, Operation, PatternType, Permission, QuotaEntity, QuotaKey, Rate,
@@ -9,19 +9,19 @@ use crate::access::{
 };
 use crate::record::Record;
 
-pub(super) fn acl(acl: &Acl) -> messages::Acl {
+pub(super) fn encode_acl(acl: &Acl) -> messages::Acl {
     messages::Acl {
-        resource_type: stored(acl.resource_type.number()),
-        pattern_type: stored(acl.pattern_type.number()),
+        resource_type: encode_enum(acl.resource_type.number()),
+        pattern_type: encode_enum(acl.pattern_type.number()),
         name: acl.name.clone(),
         principal: acl.principal.clone(),
         host: acl.host.clone(),
-        operation: stored(acl.operation.number()),
-        permission: stored(acl.permission.number()),
+        operation: encode_enum(acl.operation.number()),
+        permission: encode_enum(acl.permission.number()),
     }
 }
 
-pub(super) fn read_acl(fields: Fields, it: messages::Acl) -> Result<Acl, DecodeError> {
+pub(super) fn decode_acl(fields: FieldReader, it: messages::Acl) -> Result<Acl, DecodeError> {
     let number = |field, number: u32| i8::try_from(number).map_err(|_| fields.invalid(field));
     let resource_type = ResourceType::numbered(number("resource_type", it.resource_type)?);
     let pattern_type = PatternType::numbered(number("pattern_type", it.pattern_type)?);
@@ -38,7 +38,7 @@ pub(super) fn read_acl(fields: Fields, it: messages::Acl) -> Result<Acl, DecodeE
     })
 }
 
-pub(super) fn quota(entity: &QuotaEntity, key: QuotaKey, rate: Option<Rate>) -> messages::QuotaSet {
+pub(super) fn encode_quota(entity: &QuotaEntity, key: QuotaKey, rate: Option<Rate>) -> messages::QuotaSet {
     let name = |name: &EntityName| {
         let name = match name {
             EntityName::Default => None,
@@ -46,7 +46,7 @@ pub(super) fn quota(entity: &QuotaEntity, key: QuotaKey, rate: Option<Rate>) -> 
         };
         messages::EntityName { name }
     };
-    let part = |kind| entity.part(kind).map(name);
+    let part = |kind| entity.component(kind).map(name);
     messages::QuotaSet {
         user: part(EntityKind::User),
         client: part(EntityKind::Client),
@@ -56,25 +56,25 @@ pub(super) fn quota(entity: &QuotaEntity, key: QuotaKey, rate: Option<Rate>) -> 
     }
 }
 
-pub(super) fn read_quota(fields: Fields, it: messages::QuotaSet) -> Result<Record, DecodeError> {
+pub(super) fn decode_quota(fields: FieldReader, it: messages::QuotaSet) -> Result<Record, DecodeError> {
     let name = |name: messages::EntityName| name.name.map_or(EntityName::Default, EntityName::Named);
-    let entity = QuotaEntity::of(it.user.map(name), it.client.map(name), it.ip.map(name));
+    let entity = QuotaEntity::from_parts(it.user.map(name), it.client.map(name), it.ip.map(name));
     let rate = |rate| Rate::new(rate).ok_or(fields.invalid("rate"));
     Ok(Record::QuotaSet {
         entity: entity.ok_or(fields.invalid("entity"))?,
-        key: QuotaKey::named(&it.key).ok_or(fields.invalid("key"))?,
+        key: QuotaKey::from_name(&it.key).ok_or(fields.invalid("key"))?,
         rate: it.rate.map(rate).transpose()?,
     })
 }
 
-pub(super) fn credential(
+pub(super) fn encode_credential(
     user: &str,
     mechanism: ScramMechanism,
     credential: Option<&ScramCredential>,
 ) -> messages::ScramCredentialSet {
     messages::ScramCredentialSet {
         user: user.to_owned(),
-        mechanism: stored(mechanism.number()),
+        mechanism: encode_enum(mechanism.number()),
         credential: credential.map(|it| messages::ScramCredential {
             salt: it.salt.clone(),
             stored_key: it.stored_key.clone(),
@@ -84,11 +84,13 @@ pub(super) fn credential(
     }
 }
 
-pub(super) fn read_credential(
-    fields: Fields,
+pub(super) fn decode_credential(
+    fields: FieldReader,
     it: messages::ScramCredentialSet,
 ) -> Result<Record, DecodeError> {
-    let mechanism = i8::try_from(it.mechanism).ok().and_then(ScramMechanism::numbered);
+    let mechanism = i8::try_from(it.mechanism)
+        .ok()
+        .and_then(ScramMechanism::from_number);
     Ok(Record::ScramCredentialSet {
         user: it.user,
         mechanism: mechanism.ok_or(fields.invalid("mechanism"))?,
@@ -102,6 +104,6 @@ pub(super) fn read_credential(
 }
 
 /// Words have numbers above nothing.
-fn stored(number: i8) -> u32 {
+fn encode_enum(number: i8) -> u32 {
     u32::from(number.unsigned_abs())
 }

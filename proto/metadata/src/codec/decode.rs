@@ -6,7 +6,7 @@ use prost::Message;
 use super::access;
 use super::encoded::RecordType;
 use super::error::{DecodeError, malformed};
-use super::fields::Fields;
+use super::fields::FieldReader;
 use super::messages;
 use crate::image::Partition;
 use crate::record::{
@@ -20,89 +20,95 @@ use ids::{
 
 /// The record of this type in these bytes.
 pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeError> {
-    let fields = Fields { kind };
+    let fields = FieldReader { kind };
     Ok(match kind {
         RecordType::NoOp => {
-            read::<messages::Nothing>(bytes)?;
+            decode_message::<messages::Empty>(bytes)?;
             Record::NoOp
         }
-        RecordType::BrokerRegistered => Record::BrokerRegistered(fields.registered(read(bytes)?)?),
+        RecordType::BrokerRegistered => {
+            Record::BrokerRegistered(fields.broker_registered(decode_message(bytes)?)?)
+        }
         RecordType::BrokerRegistrationChanged => {
-            Record::BrokerRegistrationChanged(fields.registration_changed(read(bytes)?)?)
+            Record::BrokerRegistrationChanged(fields.registration_changed(decode_message(bytes)?)?)
         }
         RecordType::BrokerUnregistered => {
-            let it: messages::BrokerUnregistered = read(bytes)?;
+            let it: messages::BrokerUnregistered = decode_message(bytes)?;
             Record::BrokerUnregistered {
                 broker: fields.broker("broker", it.broker)?,
-                epoch: BrokerEpoch(fields.whole("epoch", it.epoch)?),
+                epoch: BrokerEpoch(fields.non_negative_i64("epoch", it.epoch)?),
             }
         }
         RecordType::TopicCreated => {
-            let it: messages::TopicCreated = read(bytes)?;
+            let it: messages::TopicCreated = decode_message(bytes)?;
             Record::TopicCreated {
                 topic: fields.topic(&it.topic)?,
                 name: it.name,
             }
         }
         RecordType::TopicDeleted => {
-            let it: messages::TopicDeleted = read(bytes)?;
+            let it: messages::TopicDeleted = decode_message(bytes)?;
             Record::TopicDeleted {
                 topic: fields.topic(&it.topic)?,
             }
         }
-        RecordType::PartitionCreated => Record::PartitionCreated(fields.partition_created(&read(bytes)?)?),
-        RecordType::PartitionChanged => Record::PartitionChanged(fields.partition_changed(read(bytes)?)?),
-        RecordType::ConfigChanged => fields.config_changed(read(bytes)?)?,
+        RecordType::PartitionCreated => {
+            Record::PartitionCreated(fields.partition_created(&decode_message(bytes)?)?)
+        }
+        RecordType::PartitionChanged => {
+            Record::PartitionChanged(fields.partition_changed(decode_message(bytes)?)?)
+        }
+        RecordType::ConfigChanged => fields.config_changed(decode_message(bytes)?)?,
         RecordType::FeatureLevelSet => {
-            let it: messages::FeatureLevelSet = read(bytes)?;
+            let it: messages::FeatureLevelSet = decode_message(bytes)?;
             Record::FeatureLevelSet {
                 name: it.name,
                 level: fields.level("level", it.level)?,
             }
         }
         RecordType::ProducerIdsAllocated => {
-            let it: messages::ProducerIdsAllocated = read(bytes)?;
+            let it: messages::ProducerIdsAllocated = decode_message(bytes)?;
             Record::ProducerIdsAllocated {
                 broker: fields.broker("broker", it.broker)?,
-                broker_epoch: BrokerEpoch(fields.whole("broker_epoch", it.broker_epoch)?),
-                next: ProducerId(fields.whole("next", it.next)?),
+                broker_epoch: BrokerEpoch(fields.non_negative_i64("broker_epoch", it.broker_epoch)?),
+                next: ProducerId(fields.non_negative_i64("next", it.next)?),
             }
         }
         RecordType::EligibleReplicasCleared => {
-            let it: messages::EligibleReplicasCleared = read(bytes)?;
+            let it: messages::EligibleReplicasCleared = decode_message(bytes)?;
             Record::EligibleReplicasCleared {
                 topic: it.topic.map(|topic| fields.topic(&topic)).transpose()?,
             }
         }
-        RecordType::AclAdded => Record::AclAdded(access::read_acl(fields, read(bytes)?)?),
-        RecordType::AclRemoved => Record::AclRemoved(access::read_acl(fields, read(bytes)?)?),
-        RecordType::QuotaSet => access::read_quota(fields, read(bytes)?)?,
-        RecordType::ScramCredentialSet => access::read_credential(fields, read(bytes)?)?,
-        RecordType::DirectoriesCordoned => fields.cordoned(&read(bytes)?)?,
+        RecordType::AclAdded => Record::AclAdded(access::decode_acl(fields, decode_message(bytes)?)?),
+        RecordType::AclRemoved => Record::AclRemoved(access::decode_acl(fields, decode_message(bytes)?)?),
+        RecordType::QuotaSet => access::decode_quota(fields, decode_message(bytes)?)?,
+        RecordType::ScramCredentialSet => access::decode_credential(fields, decode_message(bytes)?)?,
+        RecordType::DirectoriesCordoned => fields.directories_cordoned(&decode_message(bytes)?)?,
         RecordType::AccessBegun => {
-            read::<messages::Nothing>(bytes)?;
+            decode_message::<messages::Empty>(bytes)?;
             Record::AccessBegun
         }
     })
 }
 
-fn read<M: Message + Default>(bytes: &Bytes) -> Result<M, DecodeError> {
+fn decode_message<M: Message + Default>(bytes: &Bytes) -> Result<M, DecodeError> {
     M::decode(bytes.as_ref()).map_err(malformed)
 }
 
-impl Fields {
-    fn cordoned(self, it: &messages::DirectoriesCordoned) -> Result<Record, DecodeError> {
+impl FieldReader {
+    fn directories_cordoned(self, it: &messages::DirectoriesCordoned) -> Result<Record, DecodeError> {
         Ok(Record::DirectoriesCordoned {
             broker: self.broker("broker", it.broker)?,
             directories: self.directories(&it.directories)?,
         })
     }
 
-    fn whole(self, field: &'static str, number: i64) -> Result<i64, DecodeError> {
+    fn non_negative_i64(self, field: &'static str, number: i64) -> Result<i64, DecodeError> {
         (number >= 0).then_some(number).ok_or(self.invalid(field))
     }
 
-    fn count(self, field: &'static str, number: i32) -> Result<i32, DecodeError> {
+    fn non_negative_i32(self, field: &'static str, number: i32) -> Result<i32, DecodeError> {
         (number >= 0).then_some(number).ok_or(self.invalid(field))
     }
 
@@ -114,7 +120,7 @@ impl Fields {
     }
 
     fn broker(self, field: &'static str, number: i32) -> Result<BrokerId, DecodeError> {
-        self.count(field, number).map(BrokerId)
+        self.non_negative_i32(field, number).map(BrokerId)
     }
 
     fn brokers(self, field: &'static str, numbers: Vec<i32>) -> Result<Vec<BrokerId>, DecodeError> {
@@ -124,10 +130,10 @@ impl Fields {
             .collect()
     }
 
-    fn listed(
+    fn optional_brokers(
         self,
         field: &'static str,
-        list: Option<messages::Brokers>,
+        list: Option<messages::BrokerList>,
     ) -> Result<Option<Vec<BrokerId>>, DecodeError> {
         list.map(|list| self.brokers(field, list.ids)).transpose()
     }
@@ -144,7 +150,7 @@ impl Fields {
     fn partition(self, topic: &[u8], index: i32) -> Result<PartitionId, DecodeError> {
         Ok(PartitionId {
             topic: self.topic(topic)?,
-            index: PartitionIndex(self.count("index", index)?),
+            index: PartitionIndex(self.non_negative_i32("index", index)?),
         })
     }
 
@@ -191,13 +197,15 @@ impl Fields {
         Ok((it.name, range))
     }
 
-    fn registered(self, it: messages::BrokerRegistered) -> Result<BrokerRegistered, DecodeError> {
-        let registered_at = it.registered_at.map(|at| self.whole("registered_at", at));
+    fn broker_registered(self, it: messages::BrokerRegistered) -> Result<BrokerRegistered, DecodeError> {
+        let registered_at = it
+            .registered_at
+            .map(|at| self.non_negative_i64("registered_at", at));
         let endpoints = it.endpoints.into_iter().map(|endpoint| self.endpoint(endpoint));
         let features = it.features.into_iter().map(|feature| self.feature(feature));
         Ok(BrokerRegistered {
             broker: self.broker("broker", it.broker)?,
-            epoch: BrokerEpoch(self.whole("epoch", it.epoch)?),
+            epoch: BrokerEpoch(self.non_negative_i64("epoch", it.epoch)?),
             registered_at: registered_at.transpose()?.map(MetadataOffset),
             incarnation: IncarnationId(self.uuid("incarnation", &it.incarnation)?),
             endpoints: endpoints.collect::<Result<_, _>>()?,
@@ -216,7 +224,7 @@ impl Fields {
         let directories = it.directories.map(|bytes| self.directories(&bytes));
         Ok(BrokerRegistrationChanged {
             broker: self.broker("broker", it.broker)?,
-            epoch: BrokerEpoch(self.whole("epoch", it.epoch)?),
+            epoch: BrokerEpoch(self.non_negative_i64("epoch", it.epoch)?),
             fenced: it.fenced,
             in_controlled_shutdown: it.in_controlled_shutdown,
             directories: directories.transpose()?,
@@ -230,36 +238,36 @@ impl Fields {
             state: Partition {
                 replicas: self.brokers("replicas", it.replicas.clone())?,
                 directories: self.directories(&it.directories)?,
-                in_sync: self.brokers("in_sync", it.in_sync.clone())?,
-                eligible: self.brokers("eligible", it.eligible.clone())?,
+                isr: self.brokers("in_sync", it.isr.clone())?,
+                elr: self.brokers("eligible", it.elr.clone())?,
                 last_known_leader: optional("last_known_leader", it.last_known_leader)?,
-                adding: self.brokers("adding", it.adding.clone())?,
-                removing: self.brokers("removing", it.removing.clone())?,
+                adding_replicas: self.brokers("adding", it.adding_replicas.clone())?,
+                removing_replicas: self.brokers("removing", it.removing_replicas.clone())?,
                 leader: optional("leader", it.leader)?,
                 recovery: self.recovery(it.recovery)?,
-                leader_epoch: LeaderEpoch(self.count("leader_epoch", it.leader_epoch)?),
-                epoch: PartitionEpoch(self.count("epoch", it.epoch)?),
+                leader_epoch: LeaderEpoch(self.non_negative_i32("leader_epoch", it.leader_epoch)?),
+                epoch: PartitionEpoch(self.non_negative_i32("epoch", it.epoch)?),
             },
         })
     }
 
     fn partition_changed(self, it: messages::PartitionChanged) -> Result<PartitionChanged, DecodeError> {
-        let somebody = |field, it: Option<messages::BrokerOrNobody>| {
+        let optional_broker = |field, it: Option<messages::OptionalBroker>| {
             it.map(|it| it.id.map(|id| self.broker(field, id)).transpose())
                 .transpose()
         };
-        let leader = somebody("leader", it.leader)?;
+        let leader = optional_broker("leader", it.leader)?;
         let directories = it.directories.map(|bytes| self.directories(&bytes));
         Ok(PartitionChanged {
             partition: self.partition(&it.topic, it.index)?,
-            in_sync: self.listed("in_sync", it.in_sync)?,
+            isr: self.optional_brokers("in_sync", it.isr)?,
             leader: leader.map(|leader| leader.map_or(LeaderChange::Nobody, LeaderChange::To)),
-            eligible: self.listed("eligible", it.eligible)?,
-            last_known_leader: somebody("last_known_leader", it.last_known_leader)?,
-            replicas: self.listed("replicas", it.replicas)?,
+            elr: self.optional_brokers("eligible", it.elr)?,
+            last_known_leader: optional_broker("last_known_leader", it.last_known_leader)?,
+            replicas: self.optional_brokers("replicas", it.replicas)?,
             directories: directories.transpose()?,
-            adding: self.listed("adding", it.adding)?,
-            removing: self.listed("removing", it.removing)?,
+            adding_replicas: self.optional_brokers("adding", it.adding_replicas)?,
+            removing_replicas: self.optional_brokers("removing", it.removing_replicas)?,
             recovery: it.recovery.map(|number| self.recovery(number)).transpose()?,
         })
     }

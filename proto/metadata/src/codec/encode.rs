@@ -15,34 +15,35 @@ use ids::{BrokerEpoch, BrokerId, DirectoryId, TopicId};
 /// The type of a record and its fields as bytes.
 pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
     match record {
-        Record::NoOp => (RecordType::NoOp, stored(&messages::Nothing {})),
-        Record::BrokerRegistered(it) => (RecordType::BrokerRegistered, stored(&registered(it))),
+        Record::NoOp => (RecordType::NoOp, to_bytes(&messages::Empty {})),
+        Record::BrokerRegistered(it) => (RecordType::BrokerRegistered, to_bytes(&broker_registered(it))),
         Record::BrokerRegistrationChanged(it) => (
             RecordType::BrokerRegistrationChanged,
-            stored(&registration_changed(it)),
+            to_bytes(&registration_changed(it)),
         ),
         Record::BrokerUnregistered { broker, epoch } => (
             RecordType::BrokerUnregistered,
-            stored(&unregistered(*broker, *epoch)),
+            to_bytes(&broker_unregistered(*broker, *epoch)),
         ),
         Record::TopicCreated { topic, name } => {
-            (RecordType::TopicCreated, stored(&topic_created(*topic, name)))
+            (RecordType::TopicCreated, to_bytes(&topic_created(*topic, name)))
         }
         Record::TopicDeleted { topic } => {
             let message = messages::TopicDeleted {
                 topic: topic_id(*topic),
             };
-            (RecordType::TopicDeleted, stored(&message))
+            (RecordType::TopicDeleted, to_bytes(&message))
         }
-        Record::PartitionCreated(it) => (RecordType::PartitionCreated, stored(&partition_created(it))),
-        Record::PartitionChanged(it) => (RecordType::PartitionChanged, stored(&partition_changed(it))),
+        Record::PartitionCreated(it) => (RecordType::PartitionCreated, to_bytes(&partition_created(it))),
+        Record::PartitionChanged(it) => (RecordType::PartitionChanged, to_bytes(&partition_changed(it))),
         Record::ConfigChanged { resource, key, value } => (
             RecordType::ConfigChanged,
-            stored(&config_changed(resource, key, value.as_ref())),
+            to_bytes(&config_changed(resource, key, value.as_ref())),
         ),
-        Record::FeatureLevelSet { name, level } => {
-            (RecordType::FeatureLevelSet, stored(&level_set(name, *level)))
-        }
+        Record::FeatureLevelSet { name, level } => (
+            RecordType::FeatureLevelSet,
+            to_bytes(&feature_level_set(name, *level)),
+        ),
         Record::ProducerIdsAllocated {
             broker,
             broker_epoch,
@@ -53,50 +54,51 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
                 broker_epoch: broker_epoch.0,
                 next: next.0,
             };
-            (RecordType::ProducerIdsAllocated, stored(&message))
+            (RecordType::ProducerIdsAllocated, to_bytes(&message))
         }
         Record::EligibleReplicasCleared { topic } => {
             let message = messages::EligibleReplicasCleared {
                 topic: topic.map(topic_id),
             };
-            (RecordType::EligibleReplicasCleared, stored(&message))
+            (RecordType::EligibleReplicasCleared, to_bytes(&message))
         }
-        Record::AclAdded(acl) => (RecordType::AclAdded, stored(&access::acl(acl))),
-        Record::AclRemoved(acl) => (RecordType::AclRemoved, stored(&access::acl(acl))),
-        Record::QuotaSet { entity, key, rate } => {
-            (RecordType::QuotaSet, stored(&access::quota(entity, *key, *rate)))
-        }
+        Record::AclAdded(acl) => (RecordType::AclAdded, to_bytes(&access::encode_acl(acl))),
+        Record::AclRemoved(acl) => (RecordType::AclRemoved, to_bytes(&access::encode_acl(acl))),
+        Record::QuotaSet { entity, key, rate } => (
+            RecordType::QuotaSet,
+            to_bytes(&access::encode_quota(entity, *key, *rate)),
+        ),
         Record::ScramCredentialSet {
             user,
             mechanism,
             credential,
         } => (
             RecordType::ScramCredentialSet,
-            stored(&access::credential(user, *mechanism, credential.as_ref())),
+            to_bytes(&access::encode_credential(user, *mechanism, credential.as_ref())),
         ),
-        Record::AccessBegun => (RecordType::AccessBegun, stored(&messages::Nothing {})),
+        Record::AccessBegun => (RecordType::AccessBegun, to_bytes(&messages::Empty {})),
         Record::DirectoriesCordoned { broker, directories } => (
             RecordType::DirectoriesCordoned,
-            stored(&cordoned(*broker, directories)),
+            to_bytes(&directories_cordoned(*broker, directories)),
         ),
     }
 }
 
-fn cordoned(broker: BrokerId, ids: &[DirectoryId]) -> messages::DirectoriesCordoned {
+fn directories_cordoned(broker: BrokerId, ids: &[DirectoryId]) -> messages::DirectoriesCordoned {
     messages::DirectoriesCordoned {
         broker: broker.0,
         directories: directories(ids),
     }
 }
 
-fn level_set(name: &str, level: i16) -> messages::FeatureLevelSet {
+fn feature_level_set(name: &str, level: i16) -> messages::FeatureLevelSet {
     messages::FeatureLevelSet {
         name: name.to_owned(),
         level: level.into(),
     }
 }
 
-fn stored(message: &impl Message) -> Bytes {
+fn to_bytes(message: &impl Message) -> Bytes {
     message.encode_to_vec().into()
 }
 
@@ -108,12 +110,12 @@ fn directories(ids: &[DirectoryId]) -> Bytes {
     ids.iter().flat_map(|id| id.0.to_bytes()).collect()
 }
 
-fn numbers(ids: &[BrokerId]) -> Vec<i32> {
+fn broker_ids(ids: &[BrokerId]) -> Vec<i32> {
     ids.iter().map(|id| id.0).collect()
 }
 
-fn brokers(ids: &[BrokerId]) -> messages::Brokers {
-    messages::Brokers { ids: numbers(ids) }
+fn brokers(ids: &[BrokerId]) -> messages::BrokerList {
+    messages::BrokerList { ids: broker_ids(ids) }
 }
 
 fn recovery(state: LeaderRecovery) -> u32 {
@@ -132,7 +134,7 @@ fn security(protocol: SecurityProtocol) -> u32 {
     }
 }
 
-fn unregistered(broker: BrokerId, epoch: BrokerEpoch) -> messages::BrokerUnregistered {
+fn broker_unregistered(broker: BrokerId, epoch: BrokerEpoch) -> messages::BrokerUnregistered {
     messages::BrokerUnregistered {
         broker: broker.0,
         epoch: epoch.0,
@@ -146,7 +148,7 @@ fn topic_created(topic: TopicId, name: &str) -> messages::TopicCreated {
     }
 }
 
-fn registered(it: &BrokerRegistered) -> messages::BrokerRegistered {
+fn broker_registered(it: &BrokerRegistered) -> messages::BrokerRegistered {
     let endpoints = it.endpoints.iter().map(|endpoint| messages::Endpoint {
         listener: endpoint.listener.clone(),
         host: endpoint.host.clone(),
@@ -187,13 +189,13 @@ fn partition_created(it: &PartitionCreated) -> messages::PartitionCreated {
     messages::PartitionCreated {
         topic: topic_id(it.partition.topic),
         index: it.partition.index.0,
-        replicas: numbers(&state.replicas),
+        replicas: broker_ids(&state.replicas),
         directories: directories(&state.directories),
-        in_sync: numbers(&state.in_sync),
-        eligible: numbers(&state.eligible),
+        isr: broker_ids(&state.isr),
+        elr: broker_ids(&state.elr),
         last_known_leader: state.last_known_leader.map(|broker| broker.0),
-        adding: numbers(&state.adding),
-        removing: numbers(&state.removing),
+        adding_replicas: broker_ids(&state.adding_replicas),
+        removing_replicas: broker_ids(&state.removing_replicas),
         leader: state.leader.map(|broker| broker.0),
         recovery: recovery(state.recovery),
         leader_epoch: state.leader_epoch.0,
@@ -209,16 +211,16 @@ fn partition_changed(it: &PartitionChanged) -> messages::PartitionChanged {
     messages::PartitionChanged {
         topic: topic_id(it.partition.topic),
         index: it.partition.index.0,
-        in_sync: it.in_sync.as_deref().map(brokers),
-        leader: leader.map(|id| messages::BrokerOrNobody { id }),
-        eligible: it.eligible.as_deref().map(brokers),
-        last_known_leader: it.last_known_leader.map(|broker| messages::BrokerOrNobody {
+        isr: it.isr.as_deref().map(brokers),
+        leader: leader.map(|id| messages::OptionalBroker { id }),
+        elr: it.elr.as_deref().map(brokers),
+        last_known_leader: it.last_known_leader.map(|broker| messages::OptionalBroker {
             id: broker.map(|broker| broker.0),
         }),
         replicas: it.replicas.as_deref().map(brokers),
         directories: it.directories.as_deref().map(directories),
-        adding: it.adding.as_deref().map(brokers),
-        removing: it.removing.as_deref().map(brokers),
+        adding_replicas: it.adding_replicas.as_deref().map(brokers),
+        removing_replicas: it.removing_replicas.as_deref().map(brokers),
         recovery: it.recovery.map(recovery),
     }
 }

@@ -56,14 +56,15 @@ impl RecordType {
         self as u32
     }
 
-    pub fn numbered(number: u32) -> Option<Self> {
+    pub fn from_number(number: u32) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.number() == number)
     }
 }
 
 /// A record as it is stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Encoded {
+#[doc(alias = "ApiMessageAndVersion")]
+pub struct EncodedRecord {
     /// Which record it is.
     pub record_type: u32,
     /// In which shape; a published (type, version) keeps its meaning for ever.

@@ -7,7 +7,7 @@ pub const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 pub const BATCH_RECORDS_MAX: usize = 10_000;
 
 /// What to do about metadata that this release cannot read.
-pub const NEWER_RELEASE: &str =
+pub const NEWER_RELEASE_HINT: &str =
     "a newer release wrote it: start this node with the release that the others run";
 
 /// Bytes that are not what they claim to be, or come from a newer release.
@@ -23,7 +23,7 @@ pub enum DecodeError {
     #[error("malformed: {0}")]
     Malformed(String),
     /// A record type of another release.
-    #[error("unknown record type {record_type} version {version}; {NEWER_RELEASE}")]
+    #[error("unknown record type {record_type} version {version}; {NEWER_RELEASE_HINT}")]
     UnknownType {
         /// As stored.
         record_type: u32,
@@ -31,7 +31,7 @@ pub enum DecodeError {
         version: u32,
     },
     /// A shape of another release.
-    #[error("unknown version {version} of record type {record_type}; {NEWER_RELEASE}")]
+    #[error("unknown version {version} of record type {record_type}; {NEWER_RELEASE_HINT}")]
     UnknownVersion {
         /// As stored.
         record_type: u32,
@@ -52,7 +52,7 @@ pub enum DecodeError {
 }
 
 /// Refuses bytes that are longer than anything this project writes.
-pub(super) fn within_limit(bytes: &[u8]) -> Result<(), DecodeError> {
+pub(super) fn check_size(bytes: &[u8]) -> Result<(), DecodeError> {
     if bytes.len() > BATCH_BYTES_MAX {
         return Err(DecodeError::TooLong { size: bytes.len() });
     }

@@ -5,11 +5,11 @@ use super::error::DecodeError;
 
 /// Readers of fields, which name the record type when they refuse.
 #[derive(Clone, Copy)]
-pub(super) struct Fields {
+pub(super) struct FieldReader {
     pub(super) kind: RecordType,
 }
 
-impl Fields {
+impl FieldReader {
     pub(super) fn invalid(self, field: &'static str) -> DecodeError {
         DecodeError::InvalidField {
             record_type: self.kind.number(),

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use prost::Message;
 
-use super::encoded::Encoded;
+use super::encoded::EncodedRecord;
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Batch {
@@ -14,7 +14,7 @@ pub(super) struct Batch {
     #[prost(message, optional, tag = "3")]
     pub provenance: Option<Provenance>,
     #[prost(message, repeated, tag = "4")]
-    pub records: Vec<Stored>,
+    pub records: Vec<StoredRecord>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -35,7 +35,7 @@ pub(super) struct Provenance {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Stored {
+pub(super) struct StoredRecord {
     #[prost(uint32, tag = "1")]
     pub record_type: u32,
     #[prost(uint32, tag = "2")]
@@ -44,9 +44,9 @@ pub(super) struct Stored {
     pub bytes: Bytes,
 }
 
-impl From<Encoded> for Stored {
-    fn from(encoded: Encoded) -> Self {
-        let Encoded {
+impl From<EncodedRecord> for StoredRecord {
+    fn from(encoded: EncodedRecord) -> Self {
+        let EncodedRecord {
             record_type,
             version,
             bytes,
@@ -59,9 +59,9 @@ impl From<Encoded> for Stored {
     }
 }
 
-impl From<Stored> for Encoded {
-    fn from(stored: Stored) -> Self {
-        let Stored {
+impl From<StoredRecord> for EncodedRecord {
+    fn from(stored: StoredRecord) -> Self {
+        let StoredRecord {
             record_type,
             version,
             bytes,
@@ -75,7 +75,7 @@ impl From<Stored> for Encoded {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Nothing {}
+pub(super) struct Empty {}
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Endpoint {
@@ -179,15 +179,15 @@ pub(super) struct PartitionCreated {
     #[prost(bytes = "bytes", tag = "4")]
     pub directories: Bytes,
     #[prost(int32, repeated, tag = "5")]
-    pub in_sync: Vec<i32>,
+    pub isr: Vec<i32>,
     #[prost(int32, repeated, tag = "6")]
-    pub eligible: Vec<i32>,
+    pub elr: Vec<i32>,
     #[prost(int32, optional, tag = "7")]
     pub last_known_leader: Option<i32>,
     #[prost(int32, repeated, tag = "8")]
-    pub adding: Vec<i32>,
+    pub adding_replicas: Vec<i32>,
     #[prost(int32, repeated, tag = "9")]
-    pub removing: Vec<i32>,
+    pub removing_replicas: Vec<i32>,
     #[prost(int32, optional, tag = "10")]
     pub leader: Option<i32>,
     #[prost(uint32, tag = "11")]
@@ -199,14 +199,14 @@ pub(super) struct PartitionCreated {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Brokers {
+pub(super) struct BrokerList {
     #[prost(int32, repeated, tag = "1")]
     pub ids: Vec<i32>,
 }
 
 /// A broker, or nobody when the field is absent.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct BrokerOrNobody {
+pub(super) struct OptionalBroker {
     #[prost(int32, optional, tag = "1")]
     pub id: Option<i32>,
 }
@@ -218,21 +218,21 @@ pub(super) struct PartitionChanged {
     #[prost(int32, tag = "2")]
     pub index: i32,
     #[prost(message, optional, tag = "3")]
-    pub in_sync: Option<Brokers>,
+    pub isr: Option<BrokerList>,
     #[prost(message, optional, tag = "4")]
-    pub leader: Option<BrokerOrNobody>,
+    pub leader: Option<OptionalBroker>,
     #[prost(message, optional, tag = "5")]
-    pub eligible: Option<Brokers>,
+    pub elr: Option<BrokerList>,
     #[prost(message, optional, tag = "6")]
-    pub last_known_leader: Option<BrokerOrNobody>,
+    pub last_known_leader: Option<OptionalBroker>,
     #[prost(message, optional, tag = "7")]
-    pub replicas: Option<Brokers>,
+    pub replicas: Option<BrokerList>,
     #[prost(bytes = "bytes", optional, tag = "8")]
     pub directories: Option<Bytes>,
     #[prost(message, optional, tag = "9")]
-    pub adding: Option<Brokers>,
+    pub adding_replicas: Option<BrokerList>,
     #[prost(message, optional, tag = "10")]
-    pub removing: Option<Brokers>,
+    pub removing_replicas: Option<BrokerList>,
     #[prost(uint32, optional, tag = "11")]
     pub recovery: Option<u32>,
 }

@@ -20,17 +20,17 @@ use crate::batch::{MetadataBatch, Provenance};
 use crate::record::Record;
 use ids::{MetadataOffset, Term};
 
-pub use encoded::Encoded;
+pub use encoded::EncodedRecord;
 use encoded::{RecordType, VERSION};
-pub use error::{BATCH_BYTES_MAX, BATCH_RECORDS_MAX, DecodeError, NEWER_RELEASE};
-use error::{malformed, within_limit};
+pub use error::{BATCH_BYTES_MAX, BATCH_RECORDS_MAX, DecodeError, NEWER_RELEASE_HINT};
+use error::{check_size, malformed};
 
 impl Record {
     /// Type, version and fields.
     #[must_use]
-    pub fn to_encoded(&self) -> Encoded {
+    pub fn to_encoded(&self) -> EncodedRecord {
         let (kind, bytes) = encode::record(self);
-        Encoded {
+        EncodedRecord {
             record_type: kind.number(),
             version: VERSION,
             bytes,
@@ -41,10 +41,10 @@ impl Record {
     ///
     /// # Errors
     /// When its type, its version or one of its fields is not known here.
-    pub fn from_encoded(encoded: &Encoded) -> Result<Self, DecodeError> {
+    pub fn from_encoded(encoded: &EncodedRecord) -> Result<Self, DecodeError> {
         let (record_type, version) = (encoded.record_type, encoded.version);
         let kind =
-            RecordType::numbered(record_type).ok_or(DecodeError::UnknownType { record_type, version })?;
+            RecordType::from_number(record_type).ok_or(DecodeError::UnknownType { record_type, version })?;
         if version != VERSION {
             return Err(DecodeError::UnknownVersion { record_type, version });
         }
@@ -54,7 +54,9 @@ impl Record {
     /// One record as bytes, as snapshots carry it.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        messages::Stored::from(self.to_encoded()).encode_to_vec().into()
+        messages::StoredRecord::from(self.to_encoded())
+            .encode_to_vec()
+            .into()
     }
 
     /// The record in these bytes.
@@ -62,8 +64,8 @@ impl Record {
     /// # Errors
     /// As [`Record::from_encoded`], and when the bytes are malformed or longer than [`BATCH_BYTES_MAX`].
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        within_limit(bytes)?;
-        Self::from_encoded(&messages::Stored::decode(bytes).map_err(malformed)?.into())
+        check_size(bytes)?;
+        Self::from_encoded(&messages::StoredRecord::decode(bytes).map_err(malformed)?.into())
     }
 }
 
@@ -93,7 +95,7 @@ impl MetadataBatch {
     /// # Errors
     /// When the bytes are too long or malformed, or a record of them is not known here.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        within_limit(bytes)?;
+        check_size(bytes)?;
         let batch = messages::Batch::decode(bytes).map_err(malformed)?;
         if batch.records.is_empty() || batch.records.len() > BATCH_RECORDS_MAX {
             return Err(DecodeError::RecordCount(batch.records.len()));

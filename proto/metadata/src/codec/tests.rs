@@ -47,11 +47,11 @@ fn created() -> PartitionCreated {
         state: Partition {
             replicas: vec![BrokerId(1), BrokerId(2), BrokerId(300)],
             directories: vec![DirectoryId::MIGRATING, DirectoryId::UNASSIGNED, DirectoryId::LOST],
-            in_sync: vec![BrokerId(1)],
-            eligible: vec![BrokerId(2)],
+            isr: vec![BrokerId(1)],
+            elr: vec![BrokerId(2)],
             last_known_leader: Some(BrokerId(0)),
-            adding: vec![BrokerId(2)],
-            removing: vec![BrokerId(300)],
+            adding_replicas: vec![BrokerId(2)],
+            removing_replicas: vec![BrokerId(300)],
             leader: Some(BrokerId(1)),
             recovery: LeaderRecovery::Recovering,
             leader_epoch: LeaderEpoch(4),
@@ -62,16 +62,16 @@ fn created() -> PartitionCreated {
 
 fn changed() -> PartitionChanged {
     PartitionChanged {
-        in_sync: Some(vec![]),
+        isr: Some(vec![]),
         leader: Some(LeaderChange::Nobody),
-        eligible: Some(vec![BrokerId(1), BrokerId(2)]),
+        elr: Some(vec![BrokerId(1), BrokerId(2)]),
         last_known_leader: Some(Some(BrokerId(0))),
         replicas: Some(vec![BrokerId(2), BrokerId(1)]),
         directories: Some(vec![DirectoryId::UNASSIGNED]),
-        adding: Some(vec![]),
-        removing: Some(vec![BrokerId(3)]),
+        adding_replicas: Some(vec![]),
+        removing_replicas: Some(vec![BrokerId(3)]),
         recovery: Some(LeaderRecovery::Recovered),
-        ..PartitionChanged::of(partition())
+        ..PartitionChanged::new(partition())
     }
 }
 
@@ -86,15 +86,15 @@ fn config(resource: ConfigResource, value: Option<&str>) -> Record {
 /// Every record with the bytes that stand for it for ever.
 fn golden() -> Vec<(Record, &'static str)> {
     [
-        golden_of_brokers(),
-        golden_of_topics(),
-        golden_of_the_rest(),
-        golden_of_access(),
+        golden_brokers(),
+        golden_topics(),
+        golden_other(),
+        golden_security(),
     ]
     .concat()
 }
 
-fn golden_of_brokers() -> Vec<(Record, &'static str)> {
+fn golden_brokers() -> Vec<(Record, &'static str)> {
     vec![
         (Record::NoOp, "08141001"),
         (
@@ -147,7 +147,7 @@ fn golden_of_brokers() -> Vec<(Record, &'static str)> {
     ]
 }
 
-fn golden_of_topics() -> Vec<(Record, &'static str)> {
+fn golden_topics() -> Vec<(Record, &'static str)> {
     vec![
         (
             Record::TopicCreated {
@@ -175,14 +175,14 @@ fn golden_of_topics() -> Vec<(Record, &'static str)> {
             Record::PartitionChanged(PartitionChanged {
                 leader: Some(LeaderChange::To(BrokerId(0))),
                 last_known_leader: Some(None),
-                ..PartitionChanged::of(partition())
+                ..PartitionChanged::new(partition())
             }),
             "080510011a1a0a1000112233445566778899aabbccddeeff1003220208003200",
         ),
     ]
 }
 
-fn golden_of_the_rest() -> Vec<(Record, &'static str)> {
+fn golden_other() -> Vec<(Record, &'static str)> {
     vec![
         (
             config(ConfigResource::Topic("t".to_owned()), Some("v")),
@@ -227,14 +227,14 @@ fn golden_of_the_rest() -> Vec<(Record, &'static str)> {
     ]
 }
 
-fn golden_of_access() -> Vec<(Record, &'static str)> {
-    let mut all = golden_of_rules();
-    all.extend(golden_of_quotas_and_credentials());
+fn golden_security() -> Vec<(Record, &'static str)> {
+    let mut all = golden_acls();
+    all.extend(golden_quotas_and_credentials());
     all
 }
 
-fn golden_of_rules() -> Vec<(Record, &'static str)> {
-    let rule = Acl {
+fn golden_acls() -> Vec<(Record, &'static str)> {
+    let acl = Acl {
         resource_type: ResourceType::Topic,
         pattern_type: PatternType::Prefixed,
         name: "o".to_owned(),
@@ -254,7 +254,7 @@ fn golden_of_rules() -> Vec<(Record, &'static str)> {
     };
     vec![
         (
-            Record::AclAdded(rule),
+            Record::AclAdded(acl),
             "081210011a16080210041a016f2206557365723a612a012a30033803",
         ),
         (
@@ -265,7 +265,7 @@ fn golden_of_rules() -> Vec<(Record, &'static str)> {
     ]
 }
 
-fn golden_of_quotas_and_credentials() -> Vec<(Record, &'static str)> {
+fn golden_quotas_and_credentials() -> Vec<(Record, &'static str)> {
     let named = |name: &str| EntityName::Named(name.to_owned());
     let credential = ScramCredential {
         salt: Bytes::from_static(&[1]),
@@ -368,7 +368,7 @@ fn a_batch_has_the_bytes_that_it_always_had() {
 
 #[test]
 fn a_record_of_another_release_is_named() {
-    let of_type = |record_type, version| Encoded {
+    let of_type = |record_type, version| EncodedRecord {
         record_type,
         version,
         bytes: Bytes::new(),
@@ -396,31 +396,31 @@ fn fields_that_cannot_be_are_refused_by_name() {
         broker_epoch: 0,
         next: 1,
     };
-    let encoded = Encoded {
+    let encoded = EncodedRecord {
         record_type: RecordType::ProducerIdsAllocated.number(),
         version: VERSION,
         bytes: negative.encode_to_vec().into(),
     };
-    let refused = Record::from_encoded(&encoded).unwrap_err();
-    assert_eq!(refused.to_string(), "record type 15: broker is not valid");
+    let reject = Record::from_encoded(&encoded).unwrap_err();
+    assert_eq!(reject.to_string(), "record type 15: broker is not valid");
 
     let short = messages::TopicDeleted {
         topic: Bytes::from_static(&[1; 15]),
     };
-    let encoded = Encoded {
+    let encoded = EncodedRecord {
         record_type: RecordType::TopicDeleted.number(),
         version: VERSION,
         bytes: short.encode_to_vec().into(),
     };
-    let refused = Record::from_encoded(&encoded).unwrap_err();
-    assert_eq!(refused.to_string(), "record type 9: topic is not valid");
+    let reject = Record::from_encoded(&encoded).unwrap_err();
+    assert_eq!(reject.to_string(), "record type 9: topic is not valid");
 }
 
 /// What another release may write must never be taken for something else: a rule above all.
 #[test]
 fn words_of_access_that_nobody_knows_are_refused_by_name() {
-    let refused = |record_type: RecordType, bytes: Vec<u8>| {
-        let encoded = Encoded {
+    let reject = |record_type: RecordType, bytes: Vec<u8>| {
+        let encoded = EncodedRecord {
             record_type: record_type.number(),
             version: VERSION,
             bytes: bytes.into(),
@@ -435,7 +435,7 @@ fn words_of_access_that_nobody_knows_are_refused_by_name() {
             permission,
             ..Default::default()
         };
-        refused(RecordType::AclAdded, acl.encode_to_vec())
+        reject(RecordType::AclAdded, acl.encode_to_vec())
     };
     assert_eq!(acl(99, 3), "record type 18: operation is not valid");
     assert_eq!(acl(3 + 256, 3), "record type 18: operation is not valid");
@@ -448,7 +448,7 @@ fn words_of_access_that_nobody_knows_are_refused_by_name() {
             rate,
             ..Default::default()
         };
-        refused(RecordType::QuotaSet, quota.encode_to_vec())
+        reject(RecordType::QuotaSet, quota.encode_to_vec())
     };
     let ip = Some(messages::EntityName::default());
     let key = "producer_byte_rate";
@@ -478,8 +478,8 @@ fn a_batch_without_records_or_with_too_many_is_refused() {
 #[test]
 fn bytes_past_the_limit_are_not_looked_at() {
     let size = BATCH_BYTES_MAX + 1;
-    let refused = MetadataBatch::decode(&vec![0; size]);
-    assert_eq!(refused, Err(DecodeError::TooLong { size }));
+    let reject = MetadataBatch::decode(&vec![0; size]);
+    assert_eq!(reject, Err(DecodeError::TooLong { size }));
 }
 
 proptest::proptest! {

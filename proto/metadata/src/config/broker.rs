@@ -3,14 +3,15 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::by_address::check_connections_by_address;
-use super::error::{ConfigError, Problem};
+use super::by_address::validate_per_ip_limits;
+use super::error::{ConfigError, ConfigErrorKind};
 use super::listeners::{
-    BrokerListener, broker_listeners, login_to_brokers, login_to_controllers, tls_to_controllers,
+    BrokerListener, broker_listeners, controller_sasl_settings, controller_tls_settings,
+    inter_broker_sasl_settings,
 };
 use super::metrics_listener::{MetricsListener, metrics_listener};
 use super::node::{NodeConfig, Role};
-use super::sasl::LoginSettings;
+use super::sasl::SaslClientSettings;
 use super::tls::TlsSettings;
 use super::voters::{ControllerAddress, controllers};
 use crate::access::Authorizer;
@@ -19,6 +20,7 @@ use ids::BrokerId;
 
 /// The settings of a broker. Topic settings come from [`super::TopicSettings`].
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(alias = "KafkaConfig")]
 pub struct BrokerSettings {
     /// `node.id`.
     pub node_id: BrokerId,
@@ -35,11 +37,11 @@ pub struct BrokerSettings {
     /// The first of `controller.listener.names`, for what is told about the controllers.
     pub controller_listener: String,
     /// How it dials controllers; `None` is in plain text.
-    pub tls_to_controllers: Option<TlsSettings>,
+    pub controller_tls: Option<TlsSettings>,
     /// How it logs in at controllers, where they want it.
-    pub login_to_controllers: Option<LoginSettings>,
+    pub controller_sasl: Option<SaslClientSettings>,
     /// How it logs in at other brokers, where they want it.
-    pub login_to_brokers: Option<LoginSettings>,
+    pub inter_broker_sasl: Option<SaslClientSettings>,
     /// `super.users`: who may be a node, and everything that rules are about.
     pub super_users: Vec<Principal>,
     /// Who may do what, beside the rules; `None` is everybody everything.
@@ -79,9 +81,9 @@ pub struct ConnectionLimits {
     /// `socket.request.max.bytes`: a longer frame closes the connection.
     pub request_bytes_max: u32,
     /// `queued.max.request.bytes`, 0 and less being no bound; `None` where it is not given and memory decides.
-    pub held_bytes_max: Option<i64>,
+    pub queued_bytes_max: Option<i64>,
     /// `connections.max.idle.ms`; `None` is never.
-    pub idle: Option<Duration>,
+    pub idle_timeout: Option<Duration>,
     /// `max.request.partition.size.limit` (DescribeTopicPartitions).
     pub described_partitions_max: u32,
     /// `fetch.max.bytes`.
@@ -104,7 +106,7 @@ pub struct TopicDefaults {
     /// `auto.create.topics.enable`.
     pub auto_create: bool,
     /// `delete.topic.enable`.
-    pub deletable: bool,
+    pub delete_enabled: bool,
 }
 
 /// How a broker fetches from leaders.
@@ -121,7 +123,7 @@ pub struct ReplicaFetchSettings {
     /// `replica.fetch.wait.max.ms`.
     pub wait_max: Duration,
     /// `replica.socket.timeout.ms`.
-    pub answer_timeout: Duration,
+    pub socket_timeout: Duration,
     /// `num.replica.fetchers`.
     pub connections_per_leader: u32,
 }
@@ -141,7 +143,7 @@ impl ReplicaSelector {
     /// The one class that Kafka comes with.
     pub const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
-    fn read(config: &NodeConfig) -> Self {
+    fn from_config(config: &NodeConfig) -> Self {
         match config.text("replica.selector.class") {
             None => Self::Leader,
             Some(class) if class == Self::RACK_AWARE => Self::RackAware,
@@ -156,10 +158,11 @@ impl BrokerSettings {
     /// # Errors
     /// Everything in which keys, each good by itself, are at odds.
     pub fn from_config(config: &NodeConfig) -> Result<Self, Vec<ConfigError>> {
-        expect_role(config, Role::Broker)?;
+        check_role(config, Role::Broker)?;
         let mut errors = Vec::new();
         let (listeners, inter_broker_listener) = broker_listeners(config, &mut errors);
-        let login_to_brokers = login_to_brokers(config, &listeners, &inter_broker_listener, &mut errors);
+        let inter_broker_sasl =
+            inter_broker_sasl_settings(config, &listeners, &inter_broker_listener, &mut errors);
         let settings = Self {
             node_id: BrokerId(config.node_id().0),
             cluster_id: cluster_id(config, &mut errors),
@@ -168,25 +171,25 @@ impl BrokerSettings {
             inter_broker_listener,
             controllers: controllers(config, &mut errors),
             controller_listener: controller_listener(config),
-            tls_to_controllers: tls_to_controllers(config, &mut errors),
-            login_to_controllers: login_to_controllers(config, &[], &mut errors),
-            login_to_brokers,
+            controller_tls: controller_tls_settings(config, &mut errors),
+            controller_sasl: controller_sasl_settings(config, &[], &mut errors),
+            inter_broker_sasl,
             super_users: super_users(config, &mut errors),
             authorizer: authorizer(config, &mut errors),
             log_dirs: cordonable_log_dirs(config, &mut errors),
             heartbeat_interval: positive_millis(config, "broker.heartbeat.interval.ms", &mut errors),
             session_timeout: positive_millis(config, "broker.session.timeout.ms", &mut errors),
-            is_witness: config.truth("broker.session.witnesses.enable"),
+            is_witness: config.boolean("broker.session.witnesses.enable"),
             registration_timeout: positive_millis(
                 config,
                 "initial.broker.registration.timeout.ms",
                 &mut errors,
             ),
-            limits: ConnectionLimits::read(config, &mut errors),
-            topics: TopicDefaults::read(config, &mut errors),
+            limits: ConnectionLimits::from_config(config, &mut errors),
+            topics: TopicDefaults::from_config(config, &mut errors),
             replica_lag_max: positive_millis(config, "replica.lag.time.max.ms", &mut errors),
-            replica_fetch: ReplicaFetchSettings::read(config, &mut errors),
-            replica_selector: ReplicaSelector::read(config),
+            replica_fetch: ReplicaFetchSettings::from_config(config, &mut errors),
+            replica_selector: ReplicaSelector::from_config(config),
             high_watermark_checkpoint_interval: positive_millis(
                 config,
                 "replica.high.watermark.checkpoint.interval.ms",
@@ -195,24 +198,24 @@ impl BrokerSettings {
             producer_expiration: config.millis("producer.id.expiration.ms"),
             metrics: metrics_listener(config, &mut errors),
         };
-        below(
+        check_less_than(
             config,
             "broker.heartbeat.interval.ms",
             "broker.session.timeout.ms",
             &mut errors,
         );
-        below(
+        check_less_than(
             config,
             "replica.fetch.wait.max.ms",
             "replica.lag.time.max.ms",
             &mut errors,
         );
-        if settings.replica_fetch.answer_timeout < settings.replica_fetch.wait_max {
-            let given = settings.replica_fetch.answer_timeout.as_millis().to_string();
+        if settings.replica_fetch.socket_timeout < settings.replica_fetch.wait_max {
+            let provided = settings.replica_fetch.socket_timeout.as_millis().to_string();
             let allowed = "no less than replica.fetch.wait.max.ms";
             errors.push(ConfigError::conflict(
                 "replica.socket.timeout.ms",
-                &given,
+                &provided,
                 allowed,
             ));
         }
@@ -225,65 +228,65 @@ impl BrokerSettings {
 }
 
 impl ConnectionLimits {
-    fn read(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
-        errors.extend(check_connections_by_address(config).err());
+    fn from_config(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
+        errors.extend(validate_per_ip_limits(config).err());
         let idle = config.integer("connections.max.idle.ms");
         Self {
-            request_bytes_max: count(config, "socket.request.max.bytes"),
-            held_bytes_max: config
-                .given_text("queued.max.request.bytes")
+            request_bytes_max: non_negative(config, "socket.request.max.bytes"),
+            queued_bytes_max: config
+                .raw_value("queued.max.request.bytes")
                 .map(|_| config.integer("queued.max.request.bytes")),
-            idle: u64::try_from(idle).ok().map(Duration::from_millis),
-            described_partitions_max: count(config, "max.request.partition.size.limit"),
-            fetch_bytes_max: count(config, "fetch.max.bytes"),
-            fetch_sessions_max: count(config, "max.incremental.fetch.session.cache.slots"),
-            quota_windows: count(config, "quota.window.num"),
-            quota_window: Duration::from_secs(count(config, "quota.window.size.seconds").into()),
+            idle_timeout: u64::try_from(idle).ok().map(Duration::from_millis),
+            described_partitions_max: non_negative(config, "max.request.partition.size.limit"),
+            fetch_bytes_max: non_negative(config, "fetch.max.bytes"),
+            fetch_sessions_max: non_negative(config, "max.incremental.fetch.session.cache.slots"),
+            quota_windows: non_negative(config, "quota.window.num"),
+            quota_window: Duration::from_secs(non_negative(config, "quota.window.size.seconds").into()),
         }
     }
 }
 
 impl TopicDefaults {
-    pub(super) fn read(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
+    pub(super) fn from_config(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
         let replication_factor = positive(config, "default.replication.factor", errors);
         let fits = u16::try_from(replication_factor)
             .ok()
             .filter(|factor| *factor <= i16::MAX as u16);
         if fits.is_none() {
-            let given = replication_factor.to_string();
+            let provided = replication_factor.to_string();
             let allowed = "a whole number from 1 to 32767";
             errors.push(ConfigError::new(
                 "default.replication.factor",
-                Some(&given),
-                Problem::OutOfRange,
+                Some(&provided),
+                ConfigErrorKind::OutOfRange,
                 allowed,
             ));
         }
         Self {
-            partitions: count(config, "num.partitions"),
+            partitions: non_negative(config, "num.partitions"),
             replication_factor: fits.unwrap_or(1),
-            auto_create: config.truth("auto.create.topics.enable"),
-            deletable: config.truth("delete.topic.enable"),
+            auto_create: config.boolean("auto.create.topics.enable"),
+            delete_enabled: config.boolean("delete.topic.enable"),
         }
     }
 }
 
 impl ReplicaFetchSettings {
-    fn read(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
+    fn from_config(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
         Self {
             backoff: config.millis("replica.fetch.backoff.ms"),
-            partition_bytes_max: count(config, "replica.fetch.max.bytes"),
-            response_bytes_max: count(config, "replica.fetch.response.max.bytes"),
+            partition_bytes_max: non_negative(config, "replica.fetch.max.bytes"),
+            response_bytes_max: non_negative(config, "replica.fetch.response.max.bytes"),
             bytes_min: positive(config, "replica.fetch.min.bytes", errors),
             wait_max: positive_millis(config, "replica.fetch.wait.max.ms", errors),
-            answer_timeout: positive_millis(config, "replica.socket.timeout.ms", errors),
-            connections_per_leader: count(config, "num.replica.fetchers"),
+            socket_timeout: positive_millis(config, "replica.socket.timeout.ms", errors),
+            connections_per_leader: non_negative(config, "num.replica.fetchers"),
         }
     }
 }
 
 /// A key of 32 bits that its table keeps from being negative.
-pub(super) fn count(config: &NodeConfig, key: &str) -> u32 {
+pub(super) fn non_negative(config: &NodeConfig, key: &str) -> u32 {
     u32::try_from(config.integer(key)).unwrap_or_else(|_| panic!("the tables keep {key} from being negative"))
 }
 
@@ -295,7 +298,7 @@ fn positive(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> u3
         errors.push(ConfigError::new(
             key,
             Some(&text),
-            Problem::OutOfRange,
+            ConfigErrorKind::OutOfRange,
             "a whole number of 1 or more",
         ));
     }
@@ -310,7 +313,7 @@ pub(super) fn positive_millis(config: &NodeConfig, key: &str, errors: &mut Vec<C
         errors.push(ConfigError::new(
             key,
             Some(&text),
-            Problem::OutOfRange,
+            ConfigErrorKind::OutOfRange,
             "a whole number of 1 or more",
         ));
     }
@@ -318,28 +321,33 @@ pub(super) fn positive_millis(config: &NodeConfig, key: &str, errors: &mut Vec<C
 }
 
 /// Refuses `lesser` where it is not below `greater`.
-pub(super) fn below(config: &NodeConfig, lesser: &str, greater: &str, errors: &mut Vec<ConfigError>) {
-    let (small, large) = (config.integer(lesser), config.integer(greater));
+pub(super) fn check_less_than(
+    config: &NodeConfig,
+    min_key: &str,
+    max_key: &str,
+    errors: &mut Vec<ConfigError>,
+) {
+    let (small, large) = (config.integer(min_key), config.integer(max_key));
     if large <= small {
-        let allowed = format!("less than {greater}, which is {large}");
-        errors.push(ConfigError::conflict(lesser, &small.to_string(), allowed));
+        let allowed = format!("less than {max_key}, which is {large}");
+        errors.push(ConfigError::conflict(min_key, &small.to_string(), allowed));
     }
 }
 
 /// Refuses a file that was written for the other program; nothing else in it can be right then.
-pub(super) fn expect_role(config: &NodeConfig, role: Role) -> Result<(), Vec<ConfigError>> {
-    let (word, program) = match role {
+pub(super) fn check_role(config: &NodeConfig, role: Role) -> Result<(), Vec<ConfigError>> {
+    let (role_name, program) = match role {
         Role::Broker => ("broker", "millrace-broker"),
         Role::Controller => ("controller", "millrace-controller"),
     };
     if config.role() == role {
         return Ok(());
     }
-    let given = config.given_text("process.roles").unwrap_or_default();
+    let provided = config.raw_value("process.roles").unwrap_or_default();
     Err(vec![ConfigError::conflict(
         "process.roles",
-        given,
-        format!("{word}, since this is {program}"),
+        provided,
+        format!("{role_name}, since this is {program}"),
     )])
 }
 
@@ -364,7 +372,7 @@ pub(super) fn super_users(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
                 errors.push(ConfigError::new(
                     "super.users",
                     Some(entry),
-                    Problem::WrongType,
+                    ConfigErrorKind::WrongType,
                     allowed,
                 ));
             }
@@ -379,12 +387,17 @@ pub(super) fn authorizer(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> 
     let name = config.text(KEY)?;
     if name != STANDARD_AUTHORIZER {
         let allowed = format!("{STANDARD_AUTHORIZER}, or nothing for no rules");
-        errors.push(ConfigError::new(KEY, Some(&name), Problem::OutOfRange, allowed));
+        errors.push(ConfigError::new(
+            KEY,
+            Some(&name),
+            ConfigErrorKind::OutOfRange,
+            allowed,
+        ));
     }
     Some(Authorizer {
         // What is wrong with them is said once.
         super_users: super_users(config, &mut Vec::new()),
-        allows_what_no_rule_names: config.truth("allow.everyone.if.no.acl.found"),
+        allow_if_no_acl_found: config.boolean("allow.everyone.if.no.acl.found"),
     })
 }
 
@@ -393,15 +406,15 @@ const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.Standard
 /// The cluster id: what Kafka and the file systems of the nodes can carry.
 pub(super) fn cluster_id(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Option<String> {
     let id = config.text("cluster.id")?;
-    let plain = id
+    let is_valid = id
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
-    if !plain || id.len() > 249 {
+    if !is_valid || id.len() > 249 {
         let allowed = "up to 249 letters, digits, '_', '-' and '.'";
         errors.push(ConfigError::new(
             "cluster.id",
             Some(&id),
-            Problem::OutOfRange,
+            ConfigErrorKind::OutOfRange,
             allowed,
         ));
     }
@@ -410,7 +423,7 @@ pub(super) fn cluster_id(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> 
 
 /// The directories for data. Where one is inside another is for the shell to find, which can look.
 pub(super) fn log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<PathBuf> {
-    let key = if config.given_text("log.dirs").is_some() {
+    let key = if config.raw_value("log.dirs").is_some() {
         "log.dirs"
     } else {
         "log.dir"
@@ -425,7 +438,9 @@ pub(super) fn log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Ve
 /// The log directories, of which the file may cordon some.
 fn cordonable_log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<PathBuf> {
     let dirs = log_dirs(config, errors);
-    let cordoned = config.given_text(crate::moves::CORDONED).unwrap_or_default();
-    errors.extend(super::cordon::cordoned_among(cordoned, &dirs).err());
+    let cordoned = config
+        .raw_value(crate::moves::CORDONED_LOG_DIRS)
+        .unwrap_or_default();
+    errors.extend(super::cordon::cordoned_indexes(cordoned, &dirs).err());
     dirs
 }

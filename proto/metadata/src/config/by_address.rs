@@ -5,7 +5,7 @@
 use core::net::IpAddr;
 use std::collections::BTreeMap;
 
-use super::error::{ConfigError, Problem};
+use super::error::{ConfigError, ConfigErrorKind};
 use super::node::NodeConfig;
 
 pub(super) const KEY: &str = "max.connections.per.ip.overrides";
@@ -14,7 +14,7 @@ pub(super) const KEY: &str = "max.connections.per.ip.overrides";
 ///
 /// # Errors
 /// What is wrong.
-pub fn connections_by_address(text: &str) -> Result<BTreeMap<IpAddr, u32>, ConfigError> {
+pub fn parse_per_ip_limits(text: &str) -> Result<BTreeMap<IpAddr, u32>, ConfigError> {
     let entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
     entries
         .map(|entry| {
@@ -28,10 +28,10 @@ pub fn connections_by_address(text: &str) -> Result<BTreeMap<IpAddr, u32>, Confi
         .ok_or_else(|| {
             let allowed = "addresses, each with a number of connections up to 2147483647, such as 10.0.0.7:100,10.0.0.8:50; \
                            names of hosts are not looked up";
-            ConfigError::new(KEY, Some(text), Problem::OutOfRange, allowed)
+            ConfigError::new(KEY, Some(text), ConfigErrorKind::OutOfRange, allowed)
         })
 }
 
-pub(super) fn check_connections_by_address(config: &NodeConfig) -> Result<(), ConfigError> {
-    connections_by_address(&config.text(KEY).unwrap_or_default()).map(|_| ())
+pub(super) fn validate_per_ip_limits(config: &NodeConfig) -> Result<(), ConfigError> {
+    parse_per_ip_limits(&config.text(KEY).unwrap_or_default()).map(|_| ())
 }

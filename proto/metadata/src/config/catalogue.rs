@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use super::error::{ConfigError, Problem};
+use super::error::{ConfigError, ConfigErrorKind};
 use super::slips;
-use super::valid::Valid;
+use super::valid::Validator;
 use super::value::{Value, ValueType};
 
 const TABLES: [&str; 2] = [include_str!("kafka.tsv"), include_str!("millrace.tsv")];
@@ -26,18 +26,18 @@ pub enum Scope {
 
 /// What Millrace does with a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum State {
+pub enum KeyState {
     /// Somebody reads it.
-    Served,
+    Supported,
     /// Kafka knows it; here it does nothing, and giving it earns one warning.
-    WithoutEffect,
+    Ignored,
     /// It promises something that is dangerous to miss and not given yet: refused like an error.
-    Protection,
+    Rejected,
 }
 
 /// Which nodes act on a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Actors {
+pub enum NodeRoles {
     /// Brokers only.
     Brokers,
     /// Controllers only.
@@ -46,9 +46,9 @@ pub enum Actors {
     Both,
 }
 
-impl Actors {
+impl NodeRoles {
     /// The word for it in tables.
-    pub const fn word(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Brokers => "broker",
             Self::Controllers => "controller",
@@ -56,16 +56,16 @@ impl Actors {
         }
     }
 
-    fn named(word: &str) -> Option<Self> {
+    fn from_name(word: &str) -> Option<Self> {
         [Self::Brokers, Self::Controllers, Self::Both]
             .into_iter()
-            .find(|actors| actors.word() == word)
+            .find(|roles| roles.name() == word)
     }
 }
 
 /// How a key can be changed while the cluster runs (R4.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Update {
+pub enum UpdateMode {
     /// Only with a restart.
     ReadOnly,
     /// For one broker at a time.
@@ -80,6 +80,7 @@ pub enum Update {
 
 /// One key: its facts and what Millrace does with it.
 #[derive(Debug, Clone)]
+#[doc(alias = "ConfigKey")]
 pub struct Key {
     /// Whose key it is.
     pub scope: Scope,
@@ -90,103 +91,110 @@ pub struct Key {
     /// What holds when nothing is given; `None` when something must be.
     pub default: Option<Value>,
     /// The values allowed.
-    pub valid: Valid,
+    pub validator: Validator,
     /// Kafka's word for how much it matters: high, medium or low.
     pub importance: &'static str,
     /// Whether its value is never shown.
     pub sensitive: bool,
     /// How it can be changed.
-    pub update: Update,
+    pub update: UpdateMode,
     /// Other keys that give the value where this one does not, best first, each with its factor to this key's unit.
     pub synonyms: Vec<(&'static str, i64)>,
     /// Whether Kafka hides it from descriptions.
     pub internal: bool,
     /// What Millrace does with it.
-    pub state: State,
+    pub state: KeyState,
     /// Which nodes act on it; absent where none does, and for keys of topics.
-    pub actors: Option<Actors>,
+    pub roles: Option<NodeRoles>,
     /// The value of a protection at which nothing is promised.
-    pub harmless: Option<&'static str>,
+    pub safe_value: Option<&'static str>,
     /// What it is for, in one line; empty where Millrace does nothing with it.
-    pub purpose: &'static str,
+    pub description: &'static str,
 }
 
 /// The documentation that DescribeConfigs gives of a key that does nothing here.
-pub const WITHOUT_EFFECT: &str = "Known to Kafka; it has no effect here.";
+pub const IGNORED_KEY_DOC: &str = "Known to Kafka; it has no effect here.";
 
 impl Key {
     /// The documentation that DescribeConfigs gives: what the key is for, or that it does nothing.
     pub const fn documentation(&self) -> &'static str {
-        if self.purpose.is_empty() {
-            WITHOUT_EFFECT
+        if self.description.is_empty() {
+            IGNORED_KEY_DOC
         } else {
-            self.purpose
+            self.description
         }
     }
 
     /// The value that `text` gives this key; an error that says what is allowed where it is none.
-    pub fn read(&self, text: &str) -> Result<Value, ConfigError> {
-        let refused = |problem, valid: &Valid| {
-            let slip = slips::taken_along(text).or_else(|| slips::spelling(text, self.value_type));
-            self.refused(
+    pub fn parse(&self, text: &str) -> Result<Value, ConfigError> {
+        let reject = |problem, validator: &Validator| {
+            let hint = slips::quote_or_comment_hint(text)
+                .or_else(|| slips::number_format_hint(text, self.value_type));
+            self.error(
                 text,
                 problem,
-                slips::behind(&valid.sentence(self.value_type), slip),
+                slips::append_hint(&validator.describe(self.value_type), hint),
             )
         };
         let Some(value) = self.value_type.parse(text) else {
             return Err(
-                match self.value_type.bounds().filter(|_| slips::is_whole_number(text)) {
-                    Some(bounds) => refused(Problem::OutOfRange, &self.valid.within(bounds)),
-                    None => refused(Problem::WrongType, &self.valid),
+                match self.value_type.bounds().filter(|_| slips::is_integer(text)) {
+                    Some(bounds) => reject(ConfigErrorKind::OutOfRange, &self.validator.with_bounds(bounds)),
+                    None => reject(ConfigErrorKind::WrongType, &self.validator),
                 },
             );
         };
         // A default is right by definition, also where the validator would refuse it (`controller.quorum.voters`).
-        if self.default.as_ref() == Some(&value) || self.valid.allows(&value) {
+        if self.default.as_ref() == Some(&value) || self.validator.allows(&value) {
             return Ok(value);
         }
-        Err(refused(Problem::OutOfRange, &self.valid))
+        Err(reject(ConfigErrorKind::OutOfRange, &self.validator))
     }
 
     /// Why this key is not given `text`: the value of a secret is left out.
-    pub(super) fn refused(&self, text: &str, problem: Problem, allowed: impl Into<String>) -> ConfigError {
-        let shown = (!self.sensitive).then_some(text);
-        ConfigError::new(self.name, shown, problem, allowed)
+    pub(super) fn error(
+        &self,
+        text: &str,
+        problem: ConfigErrorKind,
+        allowed: impl Into<String>,
+    ) -> ConfigError {
+        let display_value = (!self.sensitive).then_some(text);
+        ConfigError::new(self.name, display_value, problem, allowed)
     }
 
     /// What holds when nothing is given.
     pub fn default_value(&self) -> Value {
-        self.default.clone().unwrap_or(Value::Absent)
+        self.default.clone().unwrap_or(Value::Null)
     }
 }
 
 /// All keys, found by scope and name.
 #[derive(Debug)]
+#[doc(alias = "ConfigDef")]
 pub struct Catalogue([BTreeMap<&'static str, Key>; 4]);
 
 impl Catalogue {
     /// The key of this scope and name.
     pub fn find(&self, scope: Scope, name: &str) -> Option<&Key> {
-        self.of(scope).get(name)
+        self.keys_by_name(scope).get(name)
     }
 
-    const fn of(&self, scope: Scope) -> &BTreeMap<&'static str, Key> {
+    const fn keys_by_name(&self, scope: Scope) -> &BTreeMap<&'static str, Key> {
         &self.0[scope as usize]
     }
 
     /// All keys of a scope, by name.
     pub fn keys(&self, scope: Scope) -> impl Iterator<Item = &Key> {
-        self.of(scope).values()
+        self.keys_by_name(scope).values()
     }
 
     /// The key of a scope that is spelled most like `name`, where one is near.
     pub fn nearest(&self, scope: Scope, name: &str) -> Option<&'static str> {
-        let near = |key: &&Key| key.name.len().abs_diff(name.len()) <= 3;
+        let is_close = |key: &&Key| key.name.len().abs_diff(name.len()) <= 3;
         let best = self
             .keys(scope)
-            .filter(near)
-            .map(|key| (distance(key.name, name), key.name))
+            .filter(is_close)
+            .map(|key| (edit_distance(key.name, name), key.name))
             .min()?;
         (best.0 <= 3).then_some(best.1)
     }
@@ -194,13 +202,13 @@ impl Catalogue {
 
 /// The catalogue of this build.
 pub fn catalogue() -> &'static Catalogue {
-    static CATALOGUE: LazyLock<Catalogue> = LazyLock::new(read_tables);
+    static CATALOGUE: LazyLock<Catalogue> = LazyLock::new(load_tables);
     &CATALOGUE
 }
 
 /// The environment variable that gives a node's key: `MILLRACE_CONF_`, then the key in capitals with `_` for
 /// each dot. Keys have neither `_` nor `-` in them, so a name stands for one key only.
-pub fn environment_name(key: &str) -> String {
+pub fn env_var_name(key: &str) -> String {
     format!("MILLRACE_CONF_{}", key.to_ascii_uppercase().replace('.', "_"))
 }
 
@@ -211,32 +219,41 @@ fn rows(table: &'static str) -> impl Iterator<Item = Vec<&'static str>> {
         .map(|line| line.split('\t').collect())
 }
 
-fn read_tables() -> Catalogue {
+fn load_tables() -> Catalogue {
     let mut by_scope: [BTreeMap<&'static str, Key>; 4] = Default::default();
     for row in TABLES.into_iter().flat_map(rows).filter(|row| row[0] != "scope") {
-        let key = read_key(&row).unwrap_or_else(|| panic!("the tables are part of the build: {row:?}"));
+        let key = parse_key(&row).unwrap_or_else(|| panic!("the tables are part of the build: {row:?}"));
         by_scope[key.scope as usize].insert(key.name, key);
     }
     for row in rows(STATES) {
-        let [state, scope, pattern, actors, harmless, purpose, ref ours @ ..] = row[..] else {
+        let [
+            state,
+            scope,
+            pattern,
+            roles,
+            safe_value,
+            description,
+            ref default_override @ ..,
+        ] = row[..]
+        else {
             panic!("the states are part of the build: {row:?}")
         };
-        let scope = scope_named(scope).expect("states name a scope of the tables");
+        let scope = parse_scope(scope).expect("states name a scope of the tables");
         let state = match state {
-            "served" => State::Served,
-            "protection" => State::Protection,
+            "served" => KeyState::Supported,
+            "protection" => KeyState::Rejected,
             other => panic!("the states are part of the build: {other}"),
         };
         let mut found = false;
         let keys = &mut by_scope[scope as usize];
-        for key in keys.values_mut().filter(|key| covers(pattern, key.name)) {
+        for key in keys.values_mut().filter(|key| pattern_matches(pattern, key.name)) {
             found = true;
             key.state = state;
-            key.purpose = purpose;
-            key.actors = Actors::named(actors);
-            key.harmless = unquoted(harmless);
-            if let [default] = *ours {
-                key.default = read_default(default, key.value_type);
+            key.description = description;
+            key.roles = NodeRoles::from_name(roles);
+            key.safe_value = optional_cell(safe_value);
+            if let [default] = *default_override {
+                key.default = parse_default(default, key.value_type);
             }
         }
         assert!(found, "a state names keys of the tables: {pattern}");
@@ -244,13 +261,13 @@ fn read_tables() -> Catalogue {
     Catalogue(by_scope)
 }
 
-fn covers(pattern: &str, name: &str) -> bool {
+fn pattern_matches(pattern: &str, name: &str) -> bool {
     pattern
         .strip_suffix('*')
         .map_or(pattern == name, |start| name.starts_with(start))
 }
 
-fn scope_named(name: &str) -> Option<Scope> {
+fn parse_scope(name: &str) -> Option<Scope> {
     match name {
         "broker" => Some(Scope::Node),
         "topic" => Some(Scope::Topic),
@@ -260,7 +277,7 @@ fn scope_named(name: &str) -> Option<Scope> {
     }
 }
 
-fn unquoted(cell: &'static str) -> Option<&'static str> {
+fn optional_cell(cell: &'static str) -> Option<&'static str> {
     match cell {
         "-" => None,
         "\"\"" => Some(""),
@@ -268,13 +285,13 @@ fn unquoted(cell: &'static str) -> Option<&'static str> {
     }
 }
 
-fn read_key(row: &[&'static str]) -> Option<Key> {
+fn parse_key(row: &[&'static str]) -> Option<Key> {
     let &[
         scope,
         name,
         value_type,
         default,
-        valid,
+        validator,
         importance,
         sensitive,
         update,
@@ -284,48 +301,48 @@ fn read_key(row: &[&'static str]) -> Option<Key> {
     else {
         return None;
     };
-    let value_type = ValueType::named(value_type)?;
+    let value_type = ValueType::from_name(value_type)?;
     let default = match default {
         "required" => None,
-        text => Some(read_default(text, value_type)?),
+        text => Some(parse_default(text, value_type)?),
     };
     let update = match update {
-        "read-only" => Update::ReadOnly,
-        "per-broker" => Update::PerBroker,
-        "cluster-wide" => Update::ClusterWide,
-        "only-dynamic" => Update::OnlyDynamic,
-        "topic" | "group" | "client-metrics" => Update::Topic,
+        "read-only" => UpdateMode::ReadOnly,
+        "per-broker" => UpdateMode::PerBroker,
+        "cluster-wide" => UpdateMode::ClusterWide,
+        "only-dynamic" => UpdateMode::OnlyDynamic,
+        "topic" | "group" | "client-metrics" => UpdateMode::Topic,
         _ => return None,
     };
     Some(Key {
-        scope: scope_named(scope)?,
+        scope: parse_scope(scope)?,
         name,
         value_type,
         default,
-        valid: Valid::read(valid, value_type)?,
+        validator: Validator::parse(validator, value_type)?,
         importance,
         sensitive: sensitive == "y",
         update,
-        synonyms: unquoted(synonyms).map_or(Some(Vec::new()), |cell| {
-            cell.split(' ').map(read_synonym).collect()
+        synonyms: optional_cell(synonyms).map_or(Some(Vec::new()), |cell| {
+            cell.split(' ').map(parse_synonym).collect()
         })?,
         internal: internal == "y",
-        state: State::WithoutEffect,
-        actors: None,
-        harmless: None,
-        purpose: "",
+        state: KeyState::Ignored,
+        roles: None,
+        safe_value: None,
+        description: "",
     })
 }
 
-fn read_default(cell: &'static str, value_type: ValueType) -> Option<Value> {
+fn parse_default(cell: &'static str, value_type: ValueType) -> Option<Value> {
     match cell {
-        "null" => Some(Value::Absent),
+        "null" => Some(Value::Null),
         "\"\"" => value_type.parse(""),
         text => value_type.parse(text),
     }
 }
 
-fn read_synonym(cell: &'static str) -> Option<(&'static str, i64)> {
+fn parse_synonym(cell: &'static str) -> Option<(&'static str, i64)> {
     match cell.split_once('*') {
         Some((name, factor)) => Some((name, factor.parse().ok()?)),
         None => Some((cell, 1)),
@@ -333,17 +350,17 @@ fn read_synonym(cell: &'static str) -> Option<(&'static str, i64)> {
 }
 
 /// How many letters must be changed, added or dropped to make one word of the other.
-fn distance(left: &str, right: &str) -> usize {
-    let right: Vec<char> = right.chars().collect();
-    let mut line: Vec<usize> = (0..=right.len()).collect();
-    for (row, letter) in left.chars().enumerate() {
+fn edit_distance(left: &str, valid: &str) -> usize {
+    let valid: Vec<char> = valid.chars().collect();
+    let mut line: Vec<usize> = (0..=valid.len()).collect();
+    for (row, ch) in left.chars().enumerate() {
         let mut diagonal = line[0];
         line[0] = row + 1;
-        for (column, other) in right.iter().enumerate() {
-            let changed = diagonal + usize::from(letter != *other);
+        for (column, other) in valid.iter().enumerate() {
+            let changed = diagonal + usize::from(ch != *other);
             diagonal = line[column + 1];
             line[column + 1] = changed.min(diagonal + 1).min(line[column] + 1);
         }
     }
-    line[right.len()]
+    line[valid.len()]
 }

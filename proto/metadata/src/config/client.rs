@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use super::catalogue::{Scope, State, catalogue};
-use super::error::{ConfigError, Problem};
+use super::catalogue::{KeyState, Scope, catalogue};
+use super::error::{ConfigError, ConfigErrorKind};
 use super::host_port::{is_valid_host, split_host_port};
-use super::logins::login_of_client;
-use super::node::{promises_nothing, refused_protection};
-use super::sasl::LoginSettings;
-use super::tls::{Reading, TlsSettings};
+use super::logins::parse_client_sasl;
+use super::node::{is_safe_value, unsupported_error};
+use super::sasl::SaslClientSettings;
+use super::tls::{TlsConfigReader, TlsSettings};
 use super::value::{Value, ValueType};
 use crate::record::SecurityProtocol;
 use ids::properties::{UNFINISHED, parse_properties};
@@ -27,7 +27,7 @@ pub struct ClientSettings {
     /// How connections are protected; `None` is plain text.
     pub tls: Option<TlsSettings>,
     /// How the client logs in; `None` where it need not.
-    pub login: Option<LoginSettings>,
+    pub sasl: Option<SaslClientSettings>,
 }
 
 impl ClientSettings {
@@ -35,57 +35,65 @@ impl ClientSettings {
     ///
     /// # Errors
     /// Everything that is wrong. No value is shown of a key that is not known: it may be a secret.
-    pub fn read(text: &str) -> Result<ClientSettings, Vec<ConfigError>> {
-        let syntax = |line| ConfigError::new(&format!("line {line}"), None, Problem::Syntax, UNFINISHED);
+    pub fn parse(text: &str) -> Result<ClientSettings, Vec<ConfigError>> {
+        let syntax =
+            |line| ConfigError::new(&format!("line {line}"), None, ConfigErrorKind::Syntax, UNFINISHED);
         let pairs = parse_properties(text).map_err(|error| vec![syntax(error.line)])?;
         // Web pages indent with blanks that do not break; a key behind them would be passed over as some other tool's.
         let trimmed = pairs
             .into_iter()
             .map(|(key, value)| (key.trim().to_owned(), value));
-        let told: BTreeMap<String, String> = trimmed.collect();
-        let mut errors: Vec<ConfigError> = told.keys().filter_map(|key| misspelt(key)).collect();
-        let bootstrap = bootstrap(&told, &mut errors);
-        let protocol = protocol(&told, &mut errors);
+        let properties: BTreeMap<String, String> = trimmed.collect();
+        let mut errors: Vec<ConfigError> = properties
+            .keys()
+            .filter_map(|key| check_unknown_security_key(key))
+            .collect();
+        let bootstrap = parse_bootstrap(&properties, &mut errors);
+        let protocol = parse_protocol(&properties, &mut errors);
         let tls = match protocol {
-            SecurityProtocol::Ssl | SecurityProtocol::SaslSsl => Some(tls(&told, &mut errors)),
+            SecurityProtocol::Ssl | SecurityProtocol::SaslSsl => Some(parse_tls(&properties, &mut errors)),
             SecurityProtocol::Plaintext | SecurityProtocol::SaslPlaintext => None,
         };
-        let login = match protocol {
-            SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl => login(&told, &mut errors),
+        let sasl = match protocol {
+            SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl => {
+                parse_sasl(&properties, &mut errors)
+            }
             SecurityProtocol::Plaintext | SecurityProtocol::Ssl => None,
         };
         match errors.is_empty() {
-            true => Ok(ClientSettings {
-                bootstrap,
-                tls,
-                login,
-            }),
+            true => Ok(ClientSettings { bootstrap, tls, sasl }),
             false => Err(errors),
         }
     }
 }
 
 /// What is wrong with a key that is about protection and does not exist.
-fn misspelt(key: &str) -> Option<ConfigError> {
-    let protects = ["ssl", "security."].iter().any(|start| key.starts_with(start));
+fn check_unknown_security_key(key: &str) -> Option<ConfigError> {
+    let is_security_key = ["ssl", "security."].iter().any(|start| key.starts_with(start));
     let is_known = key == PROTOCOL || catalogue().find(Scope::Node, key).is_some();
-    if !protects || is_known {
+    if !is_security_key || is_known {
         return None;
     }
-    let near = match key.starts_with("security.") {
+    let suggestion = match key.starts_with("security.") {
         true => Some(PROTOCOL),
         false => catalogue().nearest(Scope::Node, key),
     };
-    let allowed = near.map_or_else(
+    let allowed = suggestion.map_or_else(
         || "Kafka's clients know no such key; those for certificates begin with ssl.keystore. and ssl.truststore.".to_owned(),
-        |near| format!("perhaps {near} is meant"),
+        |suggestion| format!("perhaps {suggestion} is meant"),
     );
-    Some(ConfigError::new(key, None, Problem::UnknownKey, allowed))
+    Some(ConfigError::new(key, None, ConfigErrorKind::UnknownKey, allowed))
 }
 
 /// As Kafka's clients read it: a protocol may stand in front, and an IPv6 address needs no brackets.
-fn bootstrap(told: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> Vec<(String, u16)> {
-    let Some(Value::List(entries)) = told.get(BOOTSTRAP).and_then(|text| ValueType::List.parse(text)) else {
+fn parse_bootstrap(
+    properties: &BTreeMap<String, String>,
+    errors: &mut Vec<ConfigError>,
+) -> Vec<(String, u16)> {
+    let Some(Value::List(entries)) = properties
+        .get(BOOTSTRAP)
+        .and_then(|text| ValueType::List.parse(text))
+    else {
         return Vec::new();
     };
     let mut found = Vec::new();
@@ -100,7 +108,7 @@ fn bootstrap(told: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> 
             None => errors.push(ConfigError::new(
                 BOOTSTRAP,
                 Some(entry),
-                Problem::WrongType,
+                ConfigErrorKind::WrongType,
                 "HOST:PORT, separated by commas; ports go up to 65535",
             )),
         }
@@ -108,8 +116,8 @@ fn bootstrap(told: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> 
     found
 }
 
-fn protocol(told: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> SecurityProtocol {
-    let Some(text) = told.get(PROTOCOL) else {
+fn parse_protocol(properties: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> SecurityProtocol {
+    let Some(text) = properties.get(PROTOCOL) else {
         return SecurityProtocol::Plaintext;
     };
     text.trim().parse().unwrap_or_else(|()| {
@@ -117,7 +125,7 @@ fn protocol(told: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> S
         errors.push(ConfigError::new(
             PROTOCOL,
             Some(text),
-            Problem::OutOfRange,
+            ConfigErrorKind::OutOfRange,
             format!("one of {allowed}"),
         ));
         SecurityProtocol::Plaintext
@@ -125,50 +133,53 @@ fn protocol(told: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> S
 }
 
 /// `sasl.*`, by the facts of the same keys of nodes. Those of a file that asks for no login are passed over.
-fn login(told: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> Option<LoginSettings> {
+fn parse_sasl(
+    properties: &BTreeMap<String, String>,
+    errors: &mut Vec<ConfigError>,
+) -> Option<SaslClientSettings> {
     const MECHANISM: &str = "sasl.mechanism";
-    let mut given: BTreeMap<&str, Value> = BTreeMap::new();
-    for (name, text) in told.iter().filter(|(name, _)| name.starts_with("sasl.")) {
+    let mut provided: BTreeMap<&str, Value> = BTreeMap::new();
+    for (name, text) in properties.iter().filter(|(name, _)| name.starts_with("sasl.")) {
         match catalogue().find(Scope::Node, name) {
-            Some(key) if key.state == State::Protection => errors.push(refused_protection(key, text)),
-            Some(key) => match key.read(text) {
-                Ok(value) => drop(given.insert(key.name, value)),
+            Some(key) if key.state == KeyState::Rejected => errors.push(unsupported_error(key, text)),
+            Some(key) => match key.parse(text) {
+                Ok(value) => drop(provided.insert(key.name, value)),
                 Err(error) => errors.push(error),
             },
             None if name == MECHANISM => {}
             None => {
                 let allowed = "Kafka's clients know no such key; sasl.mechanism says how to log in, and sasl.jaas.config with \
                                what";
-                errors.push(ConfigError::new(name, None, Problem::UnknownKey, allowed));
+                errors.push(ConfigError::new(name, None, ConfigErrorKind::UnknownKey, allowed));
             }
         }
     }
-    let given = |key: &str| Some((key.to_owned(), given.get(key)?.clone()));
-    login_of_client(told.get(MECHANISM).map(String::as_str), &given, errors)
+    let provided = |key: &str| Some((key.to_owned(), provided.get(key)?.clone()));
+    parse_client_sasl(properties.get(MECHANISM).map(String::as_str), &provided, errors)
 }
 
 /// `ssl.*`, by the facts of the same keys of nodes.
-fn tls(told: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> TlsSettings {
-    let mut given: BTreeMap<&str, Value> = BTreeMap::new();
-    for (name, text) in told {
+fn parse_tls(properties: &BTreeMap<String, String>, errors: &mut Vec<ConfigError>) -> TlsSettings {
+    let mut provided: BTreeMap<&str, Value> = BTreeMap::new();
+    for (name, text) in properties {
         let key = catalogue().find(Scope::Node, name);
         let Some(key) = key.filter(|key| key.name.starts_with("ssl.") || key.name == "security.providers")
         else {
             continue;
         };
-        match key.read(text) {
+        match key.parse(text) {
             Ok(value)
-                if key.state == State::Protection && !promises_nothing(key, &value) && !text.is_empty() =>
+                if key.state == KeyState::Rejected && !is_safe_value(key, &value) && !text.is_empty() =>
             {
-                errors.push(refused_protection(key, text));
+                errors.push(unsupported_error(key, text));
             }
-            Ok(value) => drop(given.insert(key.name, value)),
+            Ok(value) => drop(provided.insert(key.name, value)),
             Err(error) => errors.push(error),
         }
     }
-    let reading = Reading {
+    let reader = TlsConfigReader {
         prefix: String::new(),
-        given: &|key| given.get(key).cloned(),
+        lookup: &|key| provided.get(key).cloned(),
     };
-    reading.settings(errors)
+    reader.settings(errors)
 }

@@ -4,21 +4,22 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::broker::{
-    TopicDefaults, authorizer, below, cluster_id, expect_role, log_dirs, positive_millis, super_users,
+    TopicDefaults, authorizer, check_less_than, check_role, cluster_id, log_dirs, positive_millis,
+    super_users,
 };
-use super::error::{ConfigError, Problem};
+use super::error::{ConfigError, ConfigErrorKind};
 use super::initial::{InitialCredential, initial_credentials};
 use super::listeners::{
-    ControllerListener, advertised_by_controller, controller_listeners, login_to_controllers,
-    tls_to_controllers,
+    ControllerListener, controller_advertised_endpoint, controller_listeners, controller_sasl_settings,
+    controller_tls_settings,
 };
 use super::metrics_listener::{MetricsListener, metrics_listener};
 use super::node::{NodeConfig, Role};
-use super::sasl::LoginSettings;
+use super::sasl::SaslClientSettings;
 use super::tls::TlsSettings;
-use super::voters::{ControllerAddress, SERVERS, VOTERS, Voter, servers, voters};
+use super::voters::{BOOTSTRAP_SERVERS, ControllerAddress, VOTERS, Voter, parse_bootstrap_servers, voters};
 use crate::access::Authorizer;
-use crate::feature::level_named;
+use crate::feature::parse_level;
 use crate::principal::Principal;
 use ids::ControllerId;
 
@@ -32,11 +33,11 @@ pub struct ControllerSettings {
     /// Where this controller listens for its peers and for brokers; never empty.
     pub listeners: Vec<ControllerListener>,
     /// How it dials other controllers; `None` is in plain text.
-    pub tls_to_controllers: Option<TlsSettings>,
+    pub controller_tls: Option<TlsSettings>,
     /// `controller.listener.trusted.network`: whether others may reach a listener in plain text.
     pub trusts_network: bool,
     /// How it logs in at other controllers, where they want it.
-    pub login_to_controllers: Option<LoginSettings>,
+    pub controller_sasl: Option<SaslClientSettings>,
     /// Who may do what, beside the rules; `None` is everybody everything.
     pub authorizer: Option<Authorizer>,
     /// `initial.scram.credentials`: whom the cluster begins with.
@@ -62,7 +63,7 @@ pub struct ControllerSettings {
     /// `broker.session.disconnect.grace.ms`.
     pub disconnect_grace: Duration,
     /// `broker.session.silence.ms`; `None` where `broker.session.witnesses.enable` is off.
-    pub witnessed_silence: Option<Duration>,
+    pub witness_timeout: Option<Duration>,
     /// `metadata.max.idle.interval.ms`; `None` is never.
     pub idle_interval: Option<Duration>,
     /// `leader.imbalance.check.interval.seconds`; `None` where `auto.leader.rebalance.enable` is false.
@@ -86,9 +87,9 @@ pub struct ControllerSettings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ElectionTimeout {
     /// `controller.quorum.election.timeout.ms`.
-    pub shortest: Duration,
+    pub min: Duration,
     /// `controller.quorum.fetch.timeout.ms`.
-    pub longest: Duration,
+    pub max: Duration,
 }
 
 /// When snapshots are taken.
@@ -115,54 +116,55 @@ impl ControllerSettings {
     /// # Errors
     /// Everything in which keys, each good by itself, are at odds.
     pub fn from_config(config: &NodeConfig) -> Result<Self, Vec<ConfigError>> {
-        expect_role(config, Role::Controller)?;
+        check_role(config, Role::Controller)?;
         let mut errors = Vec::new();
         let dirs = log_dirs(config, &mut errors);
         let metadata_dir = config.text("metadata.log.dir").map(PathBuf::from);
         let listeners = controller_listeners(config, &mut errors);
-        let voters = own_voters(config, &mut errors);
+        let voters = validated_voters(config, &mut errors);
         let advertised = match voters.iter().find(|voter| voter.id.0 == config.node_id().0) {
-            Some(own) => Some((Some(own.host.clone()), own.port)),
-            None if config.list(SERVERS).is_empty() => None,
-            None => advertised_by_controller(config, &listeners, &mut errors).map(|own| (own.host, own.port)),
+            Some(this_node) => Some((Some(this_node.host.clone()), this_node.port)),
+            None if config.list(BOOTSTRAP_SERVERS).is_empty() => None,
+            None => controller_advertised_endpoint(config, &listeners, &mut errors)
+                .map(|this_node| (this_node.host, this_node.port)),
         };
         let settings = Self {
             node_id: ControllerId(config.node_id().0),
             cluster_id: cluster_id(config, &mut errors),
-            login_to_controllers: login_to_controllers(config, &listeners, &mut errors),
+            controller_sasl: controller_sasl_settings(config, &listeners, &mut errors),
             listeners,
-            tls_to_controllers: tls_to_controllers(config, &mut errors),
-            trusts_network: config.truth("controller.listener.trusted.network"),
+            controller_tls: controller_tls_settings(config, &mut errors),
+            trusts_network: config.boolean("controller.listener.trusted.network"),
             authorizer: authorizer(config, &mut errors),
             initial_credentials: initial_credentials(config, &mut errors),
             super_users: super_users(config, &mut errors),
             voters,
-            bootstrap_servers: servers(config, &mut errors),
-            auto_join: config.truth("controller.quorum.auto.join.enable"),
+            bootstrap_servers: parse_bootstrap_servers(config, &mut errors),
+            auto_join: config.boolean("controller.quorum.auto.join.enable"),
             advertised: advertised.unwrap_or_default(),
             metadata_dir: metadata_dir.or_else(|| dirs.first().cloned()).unwrap_or_default(),
-            election: ElectionTimeout::read(config, &mut errors),
+            election: ElectionTimeout::from_config(config, &mut errors),
             heartbeat_interval: positive_millis(config, "broker.heartbeat.interval.ms", &mut errors),
             session_timeout: positive_millis(config, "broker.session.timeout.ms", &mut errors),
             disconnect_grace: config.millis("broker.session.disconnect.grace.ms"),
-            witnessed_silence: (config.truth("broker.session.witnesses.enable"))
+            witness_timeout: (config.boolean("broker.session.witnesses.enable"))
                 .then(|| config.millis("broker.session.silence.ms")),
             idle_interval: nonzero(config.millis("metadata.max.idle.interval.ms")),
-            rebalance_interval: config.truth("auto.leader.rebalance.enable").then(|| {
+            rebalance_interval: config.boolean("auto.leader.rebalance.enable").then(|| {
                 let seconds = config.integer("leader.imbalance.check.interval.seconds");
                 Duration::from_secs(u64::try_from(seconds).expect("the tables keep it positive"))
             }),
             mutation_window: mutation_window(config),
-            snapshots: SnapshotSettings::read(config),
+            snapshots: SnapshotSettings::from_config(config),
             history: HistorySettings {
                 bytes_max: config.integer("metadata.max.retention.bytes").try_into().ok(),
                 age_max_ms: config.integer("metadata.max.retention.ms").try_into().ok(),
             },
             initial_levels: initial_levels(config, &mut errors),
-            topics: TopicDefaults::read(config, &mut errors),
+            topics: TopicDefaults::from_config(config, &mut errors),
             metrics: metrics_listener(config, &mut errors),
         };
-        below(
+        check_less_than(
             config,
             "broker.heartbeat.interval.ms",
             "broker.session.timeout.ms",
@@ -177,7 +179,7 @@ impl ControllerSettings {
 }
 
 impl SnapshotSettings {
-    fn read(config: &NodeConfig) -> Self {
+    fn from_config(config: &NodeConfig) -> Self {
         let bytes = config.integer("metadata.log.max.record.bytes.between.snapshots");
         Self {
             bytes_between: u64::try_from(bytes).expect("the tables keep it from being negative"),
@@ -189,44 +191,56 @@ impl SnapshotSettings {
 impl ElectionTimeout {
     // Kafka's own defaults, one and two seconds, would make every failover slower than a second, so ours are others. The
     // range is widened where a single end is given.
-    fn read(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
-        const SHORTEST: &str = "controller.quorum.election.timeout.ms";
-        const LONGEST: &str = "controller.quorum.fetch.timeout.ms";
+    fn from_config(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
+        const MIN_KEY: &str = "controller.quorum.election.timeout.ms";
+        const MAX_KEY: &str = "controller.quorum.fetch.timeout.ms";
         // A leader speaks one and a half times in it; below this a busy machine would elect for nothing.
-        const FLOOR: Duration = Duration::from_millis(100);
-        let given = |key| config.given_text(key).map(|_| config.millis(key));
-        let (usual_shortest, usual_longest) = (config.millis(SHORTEST), config.millis(LONGEST));
-        let (shortest, longest) = match (given(SHORTEST), given(LONGEST)) {
-            (None, None) => (usual_shortest, usual_longest),
-            (Some(shortest), None) => (shortest, usual_longest.max(shortest * 2)),
-            (None, Some(longest)) => (usual_shortest.min(longest / 2), longest),
+        const LOWER_LIMIT: Duration = Duration::from_millis(100);
+        let provided = |key| config.raw_value(key).map(|_| config.millis(key));
+        let (default_min, default_max) = (config.millis(MIN_KEY), config.millis(MAX_KEY));
+        let (shortest, longest) = match (provided(MIN_KEY), provided(MAX_KEY)) {
+            (None, None) => (default_min, default_max),
+            (Some(shortest), None) => (shortest, default_max.max(shortest * 2)),
+            (None, Some(longest)) => (default_min.min(longest / 2), longest),
             (Some(shortest), Some(longest)) => (shortest, longest),
         };
-        let key = if given(SHORTEST).is_some() {
-            SHORTEST
+        let key = if provided(MIN_KEY).is_some() {
+            MIN_KEY
         } else {
-            LONGEST
+            MAX_KEY
         };
-        let shown = config.given_text(key).unwrap_or_default();
-        if shortest < FLOOR {
-            let least = if key == SHORTEST { FLOOR } else { FLOOR * 2 };
-            let allowed = format!("a whole number of {} or more", least.as_millis());
-            errors.push(ConfigError::new(key, Some(shown), Problem::OutOfRange, allowed));
+        let display_value = config.raw_value(key).unwrap_or_default();
+        if shortest < LOWER_LIMIT {
+            let lower_limit = if key == MIN_KEY {
+                LOWER_LIMIT
+            } else {
+                LOWER_LIMIT * 2
+            };
+            let allowed = format!("a whole number of {} or more", lower_limit.as_millis());
+            errors.push(ConfigError::new(
+                key,
+                Some(display_value),
+                ConfigErrorKind::OutOfRange,
+                allowed,
+            ));
         } else if longest <= shortest {
             errors.push(ConfigError::conflict(
                 key,
-                shown,
-                format!("less than {LONGEST}, which is {}", longest.as_millis()),
+                display_value,
+                format!("less than {MAX_KEY}, which is {}", longest.as_millis()),
             ));
         }
-        Self { shortest, longest }
+        Self {
+            min: shortest,
+            max: longest,
+        }
     }
 }
 
-fn own_voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<Voter> {
+fn validated_voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<Voter> {
     let before = errors.len();
     let voters = voters(config, errors);
-    if before < errors.len() || !config.list(SERVERS).is_empty() {
+    if before < errors.len() || !config.list(BOOTSTRAP_SERVERS).is_empty() {
         return voters;
     }
     if voters.is_empty() {
@@ -234,12 +248,12 @@ fn own_voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<Voter> 
              controller.quorum.bootstrap.servers";
         errors.push(ConfigError::missing(VOTERS, allowed));
     } else if !voters.iter().any(|voter| voter.id.0 == config.node_id().0) {
-        let given = config.given_text(VOTERS).unwrap_or_default();
+        let provided = config.raw_value(VOTERS).unwrap_or_default();
         let allowed = format!(
             "this controller must be among the voters; its node.id is {}",
             config.node_id()
         );
-        errors.push(ConfigError::conflict(VOTERS, given, allowed));
+        errors.push(ConfigError::conflict(VOTERS, provided, allowed));
     }
     voters
 }
@@ -252,17 +266,17 @@ fn initial_levels(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<(St
             None => {
                 Err("a list of FEATURE=LEVEL, such as metadata.version=4.1,millrace.version=0".to_owned())
             }
-            Some((name, _)) if levels.iter().any(|(given, _)| given == name) => {
+            Some((name, _)) if levels.iter().any(|(provided, _)| provided == name) => {
                 Err(format!("{name} once only"))
             }
-            Some((name, level)) => level_named(name, level).map(|level| (name.to_owned(), level)),
+            Some((name, level)) => parse_level(name, level).map(|level| (name.to_owned(), level)),
         };
         match read {
             Ok(level) => levels.push(level),
             Err(allowed) => errors.push(ConfigError::new(
                 KEY,
-                config.given_text(KEY),
-                Problem::OutOfRange,
+                config.raw_value(KEY),
+                ConfigErrorKind::OutOfRange,
                 allowed,
             )),
         }

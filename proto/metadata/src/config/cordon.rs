@@ -2,30 +2,35 @@
 
 use std::path::{Path, PathBuf};
 
-use super::error::{ConfigError, Problem};
-use crate::moves::{ALL, CORDONED};
+use super::error::{ConfigError, ConfigErrorKind};
+use crate::moves::{ALL, CORDONED_LOG_DIRS};
 
 /// The places in `log_dirs` of those that `text` names.
 ///
 /// # Errors
 /// When it names another one.
-pub fn cordoned_among(text: &str, log_dirs: &[PathBuf]) -> Result<Vec<usize>, ConfigError> {
+pub fn cordoned_indexes(text: &str, log_dirs: &[PathBuf]) -> Result<Vec<usize>, ConfigError> {
     if text.trim() == ALL {
         return Ok((0..log_dirs.len()).collect());
     }
-    let place = |name: &str| {
+    let index_of = |name: &str| {
         log_dirs
             .iter()
             .position(|dir| dir == Path::new(name))
             .ok_or_else(|| {
                 let dirs: Vec<String> = log_dirs.iter().map(|dir| dir.display().to_string()).collect();
                 let allowed = format!("* alone, or some of log.dirs, which are {}", dirs.join(","));
-                ConfigError::new(CORDONED, Some(text), Problem::OutOfRange, allowed)
+                ConfigError::new(
+                    CORDONED_LOG_DIRS,
+                    Some(text),
+                    ConfigErrorKind::OutOfRange,
+                    allowed,
+                )
             })
     };
     text.split(',')
         .map(str::trim)
         .filter(|name| !name.is_empty())
-        .map(place)
+        .map(index_of)
         .collect()
 }

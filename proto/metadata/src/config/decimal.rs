@@ -22,8 +22,8 @@ impl Decimal {
     const EXPONENTS: std::ops::RangeInclusive<i32> = -330..=309;
 
     /// The whole part of this number times 10 to the `places`; 0 for less, and the largest there is for more.
-    pub fn scaled(&self, places: i32) -> u64 {
-        let whole = usize::try_from(self.exponent + places).unwrap_or(0);
+    pub fn scaled(&self, scale: i32) -> u64 {
+        let whole = usize::try_from(self.exponent + scale).unwrap_or(0);
         let digits = self.digits.bytes().chain(std::iter::repeat(b'0')).take(whole);
         match self.sign {
             Sign::Minus => 0,
@@ -100,7 +100,7 @@ impl Decimal {
         }
     }
 
-    fn size(&self) -> (bool, i32, &str) {
+    fn magnitude(&self) -> (bool, i32, &str) {
         (!self.digits.is_empty(), self.exponent, &self.digits)
     }
 }
@@ -113,17 +113,17 @@ impl PartialOrd for Decimal {
 
 impl Ord for Decimal {
     fn cmp(&self, other: &Self) -> Ordering {
-        let by_size = |left: &Self, right: &Self| {
+        let by_magnitude = |left: &Self, valid: &Self| {
             // Zero is below every positive number, whatever its exponent.
-            match (left.digits.is_empty(), right.digits.is_empty()) {
-                (false, false) => left.size().cmp(&right.size()),
-                (left, right) => right.cmp(&left),
+            match (left.digits.is_empty(), valid.digits.is_empty()) {
+                (false, false) => left.magnitude().cmp(&valid.magnitude()),
+                (left, valid) => valid.cmp(&left),
             }
         };
         match (self.sign, other.sign) {
-            (Sign::Plus, Sign::Plus) => by_size(self, other),
-            (Sign::Minus, Sign::Minus) => by_size(other, self),
-            (mine, theirs) => mine.cmp(&theirs),
+            (Sign::Plus, Sign::Plus) => by_magnitude(self, other),
+            (Sign::Minus, Sign::Minus) => by_magnitude(other, self),
+            (left_sign, right_sign) => left_sign.cmp(&right_sign),
         }
     }
 }

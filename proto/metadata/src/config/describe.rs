@@ -3,21 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::catalogue::{Key, Scope, Update, catalogue};
-use super::node::{NodeConfig, OF_ONE_LISTENER};
+use super::catalogue::{Key, Scope, UpdateMode, catalogue};
+use super::node::{LISTENER_PREFIX, NodeConfig};
 use super::value::{Value, ValueType};
 
 /// Overrides of one level, as the image holds them: names and texts.
-pub trait Layer {
+pub trait ConfigLayer {
     /// The text given for a key.
-    fn given(&self, key: &str) -> Option<&str>;
+    fn raw_value(&self, key: &str) -> Option<&str>;
     /// Every pair, by name.
     fn pairs(&self) -> Vec<(&str, &str)>;
 }
 
 /// A level on which nothing is given.
-impl Layer for () {
-    fn given(&self, _: &str) -> Option<&str> {
+impl ConfigLayer for () {
+    fn raw_value(&self, _: &str) -> Option<&str> {
         None
     }
 
@@ -26,8 +26,8 @@ impl Layer for () {
     }
 }
 
-impl Layer for BTreeMap<String, String> {
-    fn given(&self, key: &str) -> Option<&str> {
+impl ConfigLayer for BTreeMap<String, String> {
+    fn raw_value(&self, key: &str) -> Option<&str> {
         self.get(key).map(String::as_str)
     }
 
@@ -38,9 +38,9 @@ impl Layer for BTreeMap<String, String> {
     }
 }
 
-impl<L: Layer + ?Sized> Layer for Arc<L> {
-    fn given(&self, key: &str) -> Option<&str> {
-        (**self).given(key)
+impl<L: ConfigLayer + ?Sized> ConfigLayer for Arc<L> {
+    fn raw_value(&self, key: &str) -> Option<&str> {
+        (**self).raw_value(key)
     }
 
     fn pairs(&self) -> Vec<(&str, &str)> {
@@ -48,9 +48,9 @@ impl<L: Layer + ?Sized> Layer for Arc<L> {
     }
 }
 
-impl<L: Layer + ?Sized> Layer for &L {
-    fn given(&self, key: &str) -> Option<&str> {
-        (**self).given(key)
+impl<L: ConfigLayer + ?Sized> ConfigLayer for &L {
+    fn raw_value(&self, key: &str) -> Option<&str> {
+        (**self).raw_value(key)
     }
 
     fn pairs(&self) -> Vec<(&str, &str)> {
@@ -58,32 +58,32 @@ impl<L: Layer + ?Sized> Layer for &L {
     }
 }
 
-impl<L: Layer> Layer for Option<L> {
-    fn given(&self, key: &str) -> Option<&str> {
-        self.as_ref().and_then(|layer| layer.given(key))
+impl<L: ConfigLayer> ConfigLayer for Option<L> {
+    fn raw_value(&self, key: &str) -> Option<&str> {
+        self.as_ref().and_then(|layer| layer.raw_value(key))
     }
 
     fn pairs(&self) -> Vec<(&str, &str)> {
-        self.as_ref().map(Layer::pairs).unwrap_or_default()
+        self.as_ref().map(ConfigLayer::pairs).unwrap_or_default()
     }
 }
 
 /// Everything that may say something about a topic, the strongest first. Below all of it are the defaults.
 #[derive(Clone, Copy)]
-pub struct Layers<'a> {
+pub struct ConfigLayers<'a> {
     /// Overrides of the topic.
-    pub topic: &'a dyn Layer,
+    pub topic: &'a dyn ConfigLayer,
     /// Overrides of the node that answers or decides (R4.21: on a controller, of the active one).
-    pub node_dynamic: &'a dyn Layer,
+    pub node_dynamic: &'a dyn ConfigLayer,
     /// Overrides for all brokers.
-    pub cluster: &'a dyn Layer,
+    pub cluster: &'a dyn ConfigLayer,
     /// The file of that node.
     pub node: &'a NodeConfig,
 }
 
 /// Where a value comes from (R4.23).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Source {
+pub enum ConfigSource {
     /// An override of the topic.
     Topic,
     /// An override of the one broker.
@@ -100,7 +100,7 @@ pub enum Source {
     Group,
 }
 
-impl Source {
+impl ConfigSource {
     /// The number that DescribeConfigs carries for this source.
     pub const fn code(self) -> i8 {
         match self {
@@ -117,26 +117,28 @@ impl Source {
 
 /// One thing that was said about a key, be it the strongest or not.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(alias = "ConfigSynonym")]
 pub struct Synonym {
     /// The name under which it was said.
     pub name: String,
     /// What was said; absent for secrets.
     pub value: Option<String>,
     /// Where.
-    pub source: Source,
+    pub source: ConfigSource,
 }
 
 /// The value that holds for a key, with what DescribeConfigs tells about it (D-8).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Effective {
+#[doc(alias = "ConfigEntry")]
+pub struct ConfigDescription {
     /// The key.
     pub name: String,
     /// The value as it is understood; absent for secrets and where nothing holds.
     pub value: Option<String>,
     /// The value as it was written, which CreateTopics answers with (R2.8).
-    pub written: Option<String>,
+    pub raw_value: Option<String>,
     /// Where it comes from.
-    pub source: Source,
+    pub source: ConfigSource,
     /// Whether it is never shown.
     pub sensitive: bool,
     /// Whether it can be changed while the cluster runs.
@@ -150,44 +152,48 @@ pub struct Effective {
 }
 
 /// Every configuration of a topic, by name. Internal ones are listed only while they are set.
-pub fn describe_topic(layers: &Layers<'_>) -> Vec<Effective> {
-    let listed = |key: &&Key| !key.internal || layers.topic.given(key.name).is_some();
+pub fn describe_topic(layers: &ConfigLayers<'_>) -> Vec<ConfigDescription> {
+    let listed = |key: &&Key| !key.internal || layers.topic.raw_value(key.name).is_some();
     catalogue()
         .keys(Scope::Topic)
         .filter(listed)
-        .map(|key| topic_effective(key, layers))
+        .map(|key| describe_topic_key(key, layers))
         .collect()
 }
 
 /// Every configuration of a broker, by name; overrides that no catalogue knows come as secrets (R4.17).
-pub fn describe_broker(node: &NodeConfig, node_dynamic: &dyn Layer, cluster: &dyn Layer) -> Vec<Effective> {
-    let layers = Layers {
+pub fn describe_broker(
+    node: &NodeConfig,
+    node_dynamic: &dyn ConfigLayer,
+    cluster: &dyn ConfigLayer,
+) -> Vec<ConfigDescription> {
+    let layers = ConfigLayers {
         topic: &(),
         node_dynamic,
         cluster,
         node,
     };
-    let overridden = |name: &str| node_dynamic.given(name).is_some() || cluster.given(name).is_some();
+    let overridden = |name: &str| node_dynamic.raw_value(name).is_some() || cluster.raw_value(name).is_some();
     let listed = |key: &&Key| match key.update {
-        Update::OnlyDynamic => overridden(key.name),
-        _ => !key.internal || overridden(key.name) || node.given_text(key.name).is_some(),
+        UpdateMode::OnlyDynamic => overridden(key.name),
+        _ => !key.internal || overridden(key.name) || node.raw_value(key.name).is_some(),
     };
-    let mut found: Vec<Effective> = catalogue()
+    let mut found: Vec<ConfigDescription> = catalogue()
         .keys(Scope::Node)
         .filter(listed)
-        .map(|key| broker_effective(key, &layers))
+        .map(|key| describe_broker_key(key, &layers))
         .collect();
-    let unknown = |pairs: Vec<(&str, &str)>, source| -> Vec<Effective> {
-        let strange = |name: &&str| catalogue().find(Scope::Node, name).is_none();
+    let unknown = |pairs: Vec<(&str, &str)>, source| -> Vec<ConfigDescription> {
+        let is_unknown = |name: &&str| catalogue().find(Scope::Node, name).is_none();
         pairs
             .iter()
             .map(|pair| pair.0)
-            .filter(strange)
+            .filter(is_unknown)
             .map(|name| unknown_key(name, source))
             .collect()
     };
-    found.extend(unknown(node_dynamic.pairs(), Source::Broker));
-    for entry in unknown(cluster.pairs(), Source::Cluster) {
+    found.extend(unknown(node_dynamic.pairs(), ConfigSource::Broker));
+    for entry in unknown(cluster.pairs(), ConfigSource::Cluster) {
         if !found.iter().any(|known| known.name == entry.name) {
             found.push(entry);
         }
@@ -196,28 +202,33 @@ pub fn describe_broker(node: &NodeConfig, node_dynamic: &dyn Layer, cluster: &dy
 }
 
 /// What is overridden for all brokers, by name, and nothing else (R4.23).
-pub fn describe_cluster_default(cluster: &dyn Layer) -> Vec<Effective> {
+pub fn describe_cluster_default(cluster: &dyn ConfigLayer) -> Vec<ConfigDescription> {
     let entry = |(name, text): (&str, &str)| {
         let Some(key) = catalogue().find(Scope::Node, name) else {
-            return unknown_key(name, Source::Cluster);
+            return unknown_key(name, ConfigSource::Cluster);
         };
-        let said = synonym(key, name, text, Source::Cluster);
-        effective(
+        let synonyms = synonym(key, name, text, ConfigSource::Cluster);
+        describe_key(
             key,
-            key.value_type.parse(text).unwrap_or(Value::Absent),
+            key.value_type.parse(text).unwrap_or(Value::Null),
             Some(text),
-            vec![said],
+            vec![synonyms],
         )
     };
     cluster.pairs().into_iter().map(entry).collect()
 }
 
-fn topic_effective(key: &Key, layers: &Layers<'_>) -> Effective {
-    let written = layers.topic.given(key.name);
+fn describe_topic_key(key: &Key, layers: &ConfigLayers<'_>) -> ConfigDescription {
+    let raw_value = layers.topic.raw_value(key.name);
     let mut synonyms = Vec::new();
-    synonyms.extend(written.map(|text| {
-        let parsed = key.read(text).ok().and_then(|value| value.text());
-        synonym(key, key.name, parsed.as_deref().unwrap_or(text), Source::Topic)
+    synonyms.extend(raw_value.map(|text| {
+        let parsed = key.parse(text).ok().and_then(|value| value.text());
+        synonym(
+            key,
+            key.name,
+            parsed.as_deref().unwrap_or(text),
+            ConfigSource::Topic,
+        )
     }));
     if let Some(first) = key
         .synonyms
@@ -226,44 +237,53 @@ fn topic_effective(key: &Key, layers: &Layers<'_>) -> Effective {
     {
         synonyms.extend(broker_synonyms(first, layers));
     }
-    effective(key, topic_value(key, layers), written, synonyms)
+    describe_key(key, topic_value(key, layers), raw_value, synonyms)
 }
 
 /// The value of a topic's key: the topic's own, else that of the first broker key that has one, in the
 /// topic's unit, else the default (R4.20).
-pub(super) fn topic_value(key: &Key, layers: &Layers<'_>) -> Value {
-    if let Some(value) = layers.topic.given(key.name).and_then(|text| key.read(text).ok()) {
+pub(super) fn topic_value(key: &Key, layers: &ConfigLayers<'_>) -> Value {
+    if let Some(value) = layers
+        .topic
+        .raw_value(key.name)
+        .and_then(|text| key.parse(text).ok())
+    {
         return value;
     }
     for (name, factor) in &key.synonyms {
         let Some(broker_key) = catalogue().find(Scope::Node, name) else {
             continue;
         };
-        match override_value(broker_key, layers).or_else(|| layers.node.given_value(name).cloned()) {
+        match override_value(broker_key, layers).or_else(|| layers.node.provided_value(name).cloned()) {
             // A negative retention of the broker means no limit, which a topic writes as -1.
             Some(Value::Integer(number)) if key.name == "retention.ms" && number < 0 => {
                 return Value::Integer(-1);
             }
             Some(Value::Integer(number)) => return Value::Integer(number.saturating_mul(*factor)),
-            Some(Value::Absent) | None => {}
+            Some(Value::Null) | None => {}
             Some(other) => return other,
         }
     }
     key.default_value()
 }
 
-fn broker_effective(key: &Key, layers: &Layers<'_>) -> Effective {
+fn describe_broker_key(key: &Key, layers: &ConfigLayers<'_>) -> ConfigDescription {
     let synonyms = broker_synonyms(key, layers);
     let value = override_value(key, layers).unwrap_or_else(|| static_value(key, layers.node));
-    effective(key, value, None, synonyms)
+    describe_key(key, value, None, synonyms)
 }
 
 /// The value of a broker's key as it holds now: its own override, else that of all brokers, else its file, else the
 /// default (R4.22). Asking for a key that is not in the catalogue is a bug.
-pub fn broker_value(name: &str, node: &NodeConfig, node_dynamic: &dyn Layer, cluster: &dyn Layer) -> Value {
+pub fn broker_value(
+    name: &str,
+    node: &NodeConfig,
+    node_dynamic: &dyn ConfigLayer,
+    cluster: &dyn ConfigLayer,
+) -> Value {
     let key = catalogue().find(Scope::Node, name);
     let key = key.unwrap_or_else(|| panic!("only keys of the catalogue are asked for: {name}"));
-    let layers = Layers {
+    let layers = ConfigLayers {
         topic: &(),
         node_dynamic,
         cluster,
@@ -277,27 +297,27 @@ pub fn listener_value(
     name: &str,
     listener: &str,
     node: &NodeConfig,
-    node_dynamic: &dyn Layer,
-    cluster: &dyn Layer,
+    node_dynamic: &dyn ConfigLayer,
+    cluster: &dyn ConfigLayer,
 ) -> Value {
     let key = catalogue().find(Scope::Node, name);
-    let of_listener = format!("{OF_ONE_LISTENER}{}.{name}", listener.to_ascii_lowercase());
-    let read = |text: &str| key.and_then(|key| key.read(text).ok());
-    let given = [node_dynamic, cluster]
+    let listener_key = format!("{LISTENER_PREFIX}{}.{name}", listener.to_ascii_lowercase());
+    let read = |text: &str| key.and_then(|key| key.parse(text).ok());
+    let provided = [node_dynamic, cluster]
         .iter()
-        .find_map(|layer| layer.given(&of_listener).and_then(read));
-    given
-        .or_else(|| node.given_alone(listener, name).cloned())
+        .find_map(|layer| layer.raw_value(&listener_key).and_then(read));
+    provided
+        .or_else(|| node.listener_override(listener, name).cloned())
         .unwrap_or_else(|| broker_value(name, node, node_dynamic, cluster))
 }
 
-fn override_value(key: &Key, layers: &Layers<'_>) -> Option<Value> {
-    let read = |text: &str| key.read(text).ok();
+fn override_value(key: &Key, layers: &ConfigLayers<'_>) -> Option<Value> {
+    let read = |text: &str| key.parse(text).ok();
     layers
         .node_dynamic
-        .given(key.name)
+        .raw_value(key.name)
         .and_then(read)
-        .or_else(|| layers.cluster.given(key.name).and_then(read))
+        .or_else(|| layers.cluster.raw_value(key.name).and_then(read))
 }
 
 fn static_value(key: &Key, node: &NodeConfig) -> Value {
@@ -305,7 +325,7 @@ fn static_value(key: &Key, node: &NodeConfig) -> Value {
         // `broker.id` may have given it.
         "node.id" => Value::Integer(node.node_id().0.into()),
         name => node
-            .given_value(name)
+            .provided_value(name)
             .cloned()
             .unwrap_or_else(|| key.default_value()),
     }
@@ -313,7 +333,7 @@ fn static_value(key: &Key, node: &NodeConfig) -> Value {
 
 /// What was said about a broker's key under its own name, and after that under the names that stand in for
 /// it; names that would have come before it are left out, as Kafka does.
-fn broker_synonyms(key: &Key, layers: &Layers<'_>) -> Vec<Synonym> {
+fn broker_synonyms(key: &Key, layers: &ConfigLayers<'_>) -> Vec<Synonym> {
     let mut chain: Vec<&Key> = vec![key];
     chain.extend(
         key.synonyms
@@ -321,35 +341,36 @@ fn broker_synonyms(key: &Key, layers: &Layers<'_>) -> Vec<Synonym> {
             .filter_map(|(name, _)| catalogue().find(Scope::Node, name)),
     );
     chain.sort_by_key(|key| unit_rank(key.name));
-    let mut said = Vec::new();
+    let mut synonyms = Vec::new();
     for (layer, source) in [
-        (layers.node_dynamic, Source::Broker),
-        (layers.cluster, Source::Cluster),
+        (layers.node_dynamic, ConfigSource::Broker),
+        (layers.cluster, ConfigSource::Cluster),
     ] {
-        let of_layer = |key: &&Key| {
+        let from_layer = |key: &&Key| {
             layer
-                .given(key.name)
+                .raw_value(key.name)
                 .map(|text| synonym(key, key.name, text, source))
         };
-        said.extend(chain.iter().filter_map(of_layer));
+        synonyms.extend(chain.iter().filter_map(from_layer));
     }
-    let of_file = |key: &&Key| {
+    let from_file = |key: &&Key| {
         layers
             .node
-            .given_text(key.name)
-            .map(|text| synonym(key, key.name, text, Source::Static))
+            .raw_value(key.name)
+            .map(|text| synonym(key, key.name, text, ConfigSource::Static))
     };
-    said.extend(chain.iter().filter_map(of_file));
+    synonyms.extend(chain.iter().filter_map(from_file));
     let by_default = |key: &&Key| {
         // What cannot stand in a file has no default that a file could fall back to.
         let text = key
             .default_value()
             .text()
-            .filter(|_| key.update != Update::OnlyDynamic)?;
-        Some(synonym(key, key.name, &text, Source::Default))
+            .filter(|_| key.update != UpdateMode::OnlyDynamic)?;
+        Some(synonym(key, key.name, &text, ConfigSource::Default))
     };
-    said.extend(chain.iter().filter_map(by_default));
-    said.into_iter()
+    synonyms.extend(chain.iter().filter_map(by_default));
+    synonyms
+        .into_iter()
         .skip_while(|synonym| synonym.name != key.name)
         .collect()
 }
@@ -362,7 +383,7 @@ fn unit_rank(name: &str) -> usize {
         .map_or(0, |rank| rank + 1)
 }
 
-fn synonym(key: &Key, name: &str, text: &str, source: Source) -> Synonym {
+fn synonym(key: &Key, name: &str, text: &str, source: ConfigSource) -> Synonym {
     Synonym {
         name: name.to_owned(),
         value: (!key.sensitive).then(|| text.to_owned()),
@@ -370,29 +391,36 @@ fn synonym(key: &Key, name: &str, text: &str, source: Source) -> Synonym {
     }
 }
 
-fn effective(key: &Key, value: Value, written: Option<&str>, synonyms: Vec<Synonym>) -> Effective {
-    let shown = value.text().filter(|_| !key.sensitive);
-    Effective {
+fn describe_key(
+    key: &Key,
+    value: Value,
+    raw_value: Option<&str>,
+    synonyms: Vec<Synonym>,
+) -> ConfigDescription {
+    let display_value = value.text().filter(|_| !key.sensitive);
+    ConfigDescription {
         name: key.name.to_owned(),
-        written: written
+        raw_value: raw_value
             .filter(|_| !key.sensitive)
             .map(str::to_owned)
-            .or_else(|| shown.clone()),
-        value: shown,
-        source: synonyms.first().map_or(Source::Default, |first| first.source),
+            .or_else(|| display_value.clone()),
+        value: display_value,
+        source: synonyms
+            .first()
+            .map_or(ConfigSource::Default, |first| first.source),
         sensitive: key.sensitive,
-        read_only: key.update == Update::ReadOnly,
+        read_only: key.update == UpdateMode::ReadOnly,
         value_type: Some(key.value_type),
         synonyms,
         documentation: key.documentation(),
     }
 }
 
-fn unknown_key(name: &str, source: Source) -> Effective {
-    Effective {
+fn unknown_key(name: &str, source: ConfigSource) -> ConfigDescription {
+    ConfigDescription {
         name: name.to_owned(),
         value: None,
-        written: None,
+        raw_value: None,
         source,
         sensitive: true,
         read_only: true,

@@ -1,13 +1,15 @@
 //! Whether a broker's key can be given a value while brokers run, for one of them or for all (R4.2).
 
-use super::by_address::{self, connections_by_address};
-use super::catalogue::{Key, Scope, State, Update, catalogue};
-use super::error::{ConfigError, Problem};
-use super::node::{is_of_listeners, of_one_listener, of_one_mechanism, promises_nothing, refused_protection};
+use super::by_address::{self, parse_per_ip_limits};
+use super::catalogue::{Key, KeyState, Scope, UpdateMode, catalogue};
+use super::error::{ConfigError, ConfigErrorKind};
+use super::node::{
+    is_listener_scoped, is_safe_value, split_listener_prefix, split_mechanism_prefix, unsupported_error,
+};
 use crate::record::ConfigResource;
 
 /// Keys that Kafka takes up at run time and that are only read at the start here.
-const READ_AT_START: [&str; 2] = ["listeners", "listener.security.protocol.map"];
+const STATIC_ONLY: [&str; 2] = ["listeners", "listener.security.protocol.map"];
 
 /// Keys that a file may set to 0 and that can only be lowered to this while brokers run, as in Kafka.
 const AT_LEAST_ONE: [&str; 3] = [
@@ -22,31 +24,31 @@ const AT_LEAST_ONE: [&str; 3] = [
 /// # Errors
 /// What is wrong with it.
 pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> Result<(), ConfigError> {
-    let (mechanism, of_listener) = match of_one_listener(name) {
-        Some((_, inner)) => of_one_mechanism(inner),
+    let (mechanism, listener_key) = match split_listener_prefix(name) {
+        Some((_, inner)) => split_mechanism_prefix(inner),
         None => (None, name),
     };
-    let Some(key) = catalogue().find(Scope::Node, of_listener) else {
+    let Some(key) = catalogue().find(Scope::Node, listener_key) else {
         return Ok(());
     };
-    if key.name.starts_with("ssl.") && key.state == State::Served {
+    if key.name.starts_with("ssl.") && key.state == KeyState::Supported {
         let allowed = "it is read when a broker starts, and a file that it names is taken by itself when it is replaced";
         return Err(ConfigError {
             key: name.to_owned(),
-            ..key.refused(text, Problem::OutOfRange, allowed)
+            ..key.error(text, ConfigErrorKind::OutOfRange, allowed)
         });
     }
-    const AT_START: &str = "it is read when a broker starts: set it in the file and restart";
-    let is_taken_up = key.name == "max.connection.creation.rate";
-    if is_of_listeners(key, mechanism) && !is_taken_up {
+    const RESTART_REQUIRED: &str = "it is read when a broker starts: set it in the file and restart";
+    let is_reconfigurable = key.name == "max.connection.creation.rate";
+    if is_listener_scoped(key, mechanism) && !is_reconfigurable {
         return Err(ConfigError {
             key: name.to_owned(),
-            ..key.refused(text, Problem::OutOfRange, AT_START)
+            ..key.error(text, ConfigErrorKind::OutOfRange, RESTART_REQUIRED)
         });
     }
-    if of_listener != name {
-        let checked = match is_taken_up {
-            true => value_is_right(key, text),
+    if listener_key != name {
+        let checked = match is_reconfigurable {
+            true => validate_value(key, text),
             false => Ok(()),
         };
         return checked.map_err(|error| ConfigError {
@@ -54,14 +56,14 @@ pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> R
             ..error
         });
     }
-    let refused = |allowed: &str| Err(key.refused(text, Problem::OutOfRange, allowed));
-    if key.update == Update::ReadOnly || READ_AT_START.contains(&name) {
-        return refused(AT_START);
+    let reject = |allowed: &str| Err(key.error(text, ConfigErrorKind::OutOfRange, allowed));
+    if key.update == UpdateMode::ReadOnly || STATIC_ONLY.contains(&name) {
+        return reject(RESTART_REQUIRED);
     }
-    if key.update == Update::PerBroker && *resource == ConfigResource::ClusterDefault {
-        return refused("it can be set for one broker at a time only");
+    if key.update == UpdateMode::PerBroker && *resource == ConfigResource::ClusterDefault {
+        return reject("it can be set for one broker at a time only");
     }
-    value_is_right(key, text)
+    validate_value(key, text)
 }
 
 /// Whether the value of an override is never shown: its key says so, or no catalogue knows it (R4.17).
@@ -75,17 +77,17 @@ pub fn is_secret(resource: &ConfigResource, name: &str) -> bool {
     catalogue().find(scope, name).is_none_or(|key| key.sensitive)
 }
 
-fn value_is_right(key: &Key, text: &str) -> Result<(), ConfigError> {
-    let value = key.read(text)?;
-    if key.state == State::Protection && !promises_nothing(key, &value) {
-        return Err(refused_protection(key, text));
+fn validate_value(key: &Key, text: &str) -> Result<(), ConfigError> {
+    let value = key.parse(text)?;
+    if key.state == KeyState::Rejected && !is_safe_value(key, &value) {
+        return Err(unsupported_error(key, text));
     }
     if AT_LEAST_ONE.contains(&key.name) && value.integer().is_some_and(|number| number < 1) {
         let allowed = "a whole number of 1 or more";
-        return Err(key.refused(text, Problem::OutOfRange, allowed));
+        return Err(key.error(text, ConfigErrorKind::OutOfRange, allowed));
     }
     match key.name {
-        by_address::KEY => connections_by_address(text).map(|_| ()),
+        by_address::KEY => parse_per_ip_limits(text).map(|_| ()),
         _ => Ok(()),
     }
 }

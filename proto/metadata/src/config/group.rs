@@ -2,13 +2,13 @@
 //! R4.23). They are kept and told; the protocols that would read them are not served.
 
 use super::catalogue::{Key, Scope, catalogue};
-use super::describe::{Effective, Layer, Source, Synonym};
-use super::error::{ConfigError, Problem};
+use super::describe::{ConfigDescription, ConfigLayer, ConfigSource, Synonym};
+use super::error::{ConfigError, ConfigErrorKind};
 use super::node::NodeConfig;
 use super::value::Value;
 
 /// What a subscription may choose its clients by.
-const MATCHED: [&str; 6] = [
+const MATCH_SELECTORS: [&str; 6] = [
     "client_id",
     "client_instance_id",
     "client_software_name",
@@ -26,13 +26,14 @@ pub enum SubscriptionRefusal {
     Config(ConfigError),
 }
 
-fn key_of(scope: Scope, name: &str) -> Result<&'static Key, ConfigError> {
+fn find_key(scope: Scope, name: &str) -> Result<&'static Key, ConfigError> {
     catalogue().find(scope, name).ok_or_else(|| {
-        let near = catalogue().nearest(scope, name);
-        let allowed = near.map_or("`millrace keys` lists those that there are".to_owned(), |near| {
-            format!("perhaps {near} is meant")
-        });
-        ConfigError::new(name, None, Problem::UnknownKey, allowed)
+        let suggestion = catalogue().nearest(scope, name);
+        let allowed = suggestion.map_or(
+            "`millrace keys` lists those that there are".to_owned(),
+            |suggestion| format!("perhaps {suggestion} is meant"),
+        );
+        ConfigError::new(name, None, ConfigErrorKind::UnknownKey, allowed)
     })
 }
 
@@ -40,10 +41,10 @@ fn key_of(scope: Scope, name: &str) -> Result<&'static Key, ConfigError> {
 ///
 /// # Errors
 /// The first that it cannot.
-pub fn validate_group(own: &dyn Layer, node: &NodeConfig) -> Result<(), ConfigError> {
-    for (name, text) in own.pairs() {
-        let key = key_of(Scope::Group, name)?;
-        let Value::Integer(number) = key.read(text)? else {
+pub fn validate_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Result<(), ConfigError> {
+    for (name, text) in overrides.pairs() {
+        let key = find_key(Scope::Group, name)?;
+        let Value::Integer(number) = key.parse(text)? else {
             continue;
         };
         let bound = |which: &str| {
@@ -53,20 +54,25 @@ pub fn validate_group(own: &dyn Layer, node: &NodeConfig) -> Result<(), ConfigEr
             Some((bound.name, node.integer(bound.name)))
         };
         let too_low = bound("min")
-            .filter(|(_, least)| number < *least)
+            .filter(|(_, min)| number < *min)
             .map(|it| ("least", it));
         let too_high = bound("max")
-            .filter(|(_, most)| *most < number)
+            .filter(|(_, max)| *max < number)
             .map(|it| ("most", it));
         if let Some((side, (name, bound))) = too_low.or(too_high) {
-            return Err(key.refused(text, Problem::OutOfRange, format!("at {side} {bound}, by {name}")));
+            return Err(key.error(
+                text,
+                ConfigErrorKind::OutOfRange,
+                format!("at {side} {bound}, by {name}"),
+            ));
         }
     }
     for protocol in ["consumer", "share", "streams"] {
         let [heartbeat, session] =
             ["heartbeat.interval.ms", "session.timeout.ms"].map(|rest| format!("{protocol}.{rest}"));
         let millis = |name: &str| {
-            own.given(name)
+            overrides
+                .raw_value(name)
                 .and_then(|text| text.trim().parse().ok())
                 .unwrap_or_else(|| node.integer(&format!("group.{name}")))
         };
@@ -86,23 +92,23 @@ pub fn validate_group(own: &dyn Layer, node: &NodeConfig) -> Result<(), ConfigEr
 ///
 /// # Errors
 /// The first that it cannot.
-pub fn validate_subscription(own: &dyn Layer) -> Result<(), SubscriptionRefusal> {
+pub fn validate_subscription(overrides: &dyn ConfigLayer) -> Result<(), SubscriptionRefusal> {
     use SubscriptionRefusal::{Config, Request};
-    for (name, text) in own.pairs() {
-        let key = key_of(Scope::ClientMetrics, name).map_err(Request)?;
-        let refused = |allowed: String| key.refused(text, Problem::OutOfRange, allowed);
+    for (name, text) in overrides.pairs() {
+        let key = find_key(Scope::ClientMetrics, name).map_err(Request)?;
+        let reject = |allowed: String| key.error(text, ConfigErrorKind::OutOfRange, allowed);
         let is_pair = |item: &String| {
             item.split_once('=')
-                .is_some_and(|(by, _)| MATCHED.contains(&by.trim()))
+                .is_some_and(|(by, _)| MATCH_SELECTORS.contains(&by.trim()))
         };
-        match key.read(text).map_err(Config)? {
+        match key.parse(text).map_err(Config)? {
             Value::Integer(interval) if !(100..=3_600_000).contains(&interval) => {
-                return Err(Request(refused("a whole number from 100 to 3600000".to_owned())));
+                return Err(Request(reject("a whole number from 100 to 3600000".to_owned())));
             }
             Value::List(items) if name == "match" && !items.iter().all(is_pair) => {
-                return Err(Config(refused(format!(
+                return Err(Config(reject(format!(
                     "a list of NAME=PATTERN, each name one of {}",
-                    MATCHED.join(", ")
+                    MATCH_SELECTORS.join(", ")
                 ))));
             }
             _ => {}
@@ -118,47 +124,58 @@ pub fn match_patterns<'a>(key: &str, text: &'a str) -> impl Iterator<Item = &'a 
 }
 
 /// Every configuration of a group, by name. What it does not say itself, the broker's key for all groups does.
-pub fn describe_group(own: &dyn Layer, node: &NodeConfig) -> Vec<Effective> {
+pub fn describe_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Vec<ConfigDescription> {
     let listed = catalogue()
         .keys(Scope::Group)
-        .filter(|key| !key.internal || own.given(key.name).is_some());
+        .filter(|key| !key.internal || overrides.raw_value(key.name).is_some());
     let described = listed.map(|key| {
         let (name, value) = match key.synonyms.first() {
             Some((name, _)) => (*name, node.value(name)),
             None => (key.name, key.default_value()),
         };
-        let otherwise = Synonym {
+        let fallback = Synonym {
             name: name.to_owned(),
             value: value.text(),
-            source: node.given_text(name).map_or(Source::Default, |_| Source::Static),
+            source: node
+                .raw_value(name)
+                .map_or(ConfigSource::Default, |_| ConfigSource::Static),
         };
-        described(key, own, Source::Group, Some(otherwise))
+        describe_group_key(key, overrides, ConfigSource::Group, Some(fallback))
     });
     described.collect()
 }
 
 /// Every configuration of a subscription, by name.
-pub fn describe_subscription(own: &dyn Layer) -> Vec<Effective> {
+pub fn describe_subscription(overrides: &dyn ConfigLayer) -> Vec<ConfigDescription> {
     let keys = catalogue().keys(Scope::ClientMetrics);
-    keys.map(|key| described(key, own, Source::ClientMetrics, None))
+    keys.map(|key| describe_group_key(key, overrides, ConfigSource::ClientMetrics, None))
         .collect()
 }
 
-fn described(key: &Key, own: &dyn Layer, source: Source, otherwise: Option<Synonym>) -> Effective {
-    let given = own.given(key.name).map(|text| Synonym {
+fn describe_group_key(
+    key: &Key,
+    overrides: &dyn ConfigLayer,
+    source: ConfigSource,
+    fallback: Option<Synonym>,
+) -> ConfigDescription {
+    let provided = overrides.raw_value(key.name).map(|text| Synonym {
         name: key.name.to_owned(),
-        value: key.read(text).map_or(Some(text.to_owned()), |value| value.text()),
+        value: key
+            .parse(text)
+            .map_or(Some(text.to_owned()), |value| value.text()),
         source,
     });
-    let synonyms: Vec<Synonym> = given.into_iter().chain(otherwise).collect();
+    let synonyms: Vec<Synonym> = provided.into_iter().chain(fallback).collect();
     let value = synonyms
         .first()
         .map_or_else(|| key.default_value().text(), |first| first.value.clone());
-    Effective {
+    ConfigDescription {
         name: key.name.to_owned(),
-        written: value.clone(),
+        raw_value: value.clone(),
         value,
-        source: synonyms.first().map_or(Source::Default, |first| first.source),
+        source: synonyms
+            .first()
+            .map_or(ConfigSource::Default, |first| first.source),
         sensitive: false,
         read_only: false,
         value_type: Some(key.value_type),

@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 
-use super::error::{ConfigError, Problem};
+use super::error::{ConfigError, ConfigErrorKind};
 use super::node::NodeConfig;
 use super::tls::Secret;
 use crate::access::ScramMechanism;
@@ -27,7 +27,7 @@ pub struct InitialCredential {
     /// By which mechanism he logs in.
     pub mechanism: ScramMechanism,
     /// With what.
-    pub with: InitialSecret,
+    pub secret: InitialSecret,
     /// How often it is hashed.
     pub iterations: i32,
 }
@@ -63,14 +63,14 @@ pub(super) fn initial_credentials(
     errors: &mut Vec<ConfigError>,
 ) -> Vec<InitialCredential> {
     let text = config.text(KEY).unwrap_or_default();
-    read(&text).unwrap_or_else(|why| {
-        errors.push(ConfigError::new(KEY, None, Problem::WrongType, why));
+    parse_credentials(&text).unwrap_or_else(|reason| {
+        errors.push(ConfigError::new(KEY, None, ConfigErrorKind::WrongType, reason));
         Vec::new()
     })
 }
 
 /// Everything that a text names, or what is wrong with which of them, by its number.
-fn read(text: &str) -> Result<Vec<InitialCredential>, String> {
+fn parse_credentials(text: &str) -> Result<Vec<InitialCredential>, String> {
     if TEXT_BYTES_MAX < text.len() {
         return Err(format!(
             "it is longer than {TEXT_BYTES_MAX} bytes: name those who make the others, with kafka-configs"
@@ -80,13 +80,13 @@ fn read(text: &str) -> Result<Vec<InitialCredential>, String> {
     let mut rest = text.trim();
     while !rest.is_empty() {
         let number = found.len() + 1;
-        let at_fault = |why: &str| format!("number {number} {why}; it is written as {EXAMPLE}");
-        let (credential, after) = read_one(rest).map_err(|why| at_fault(&why))?;
-        let is_same = |held: &InitialCredential| {
-            (&held.user, held.mechanism) == (&credential.user, credential.mechanism)
+        let error_at = |reason: &str| format!("number {number} {reason}; it is written as {EXAMPLE}");
+        let (credential, after) = parse_credential(rest).map_err(|reason| error_at(&reason))?;
+        let is_same = |existing: &InitialCredential| {
+            (&existing.user, existing.mechanism) == (&credential.user, credential.mechanism)
         };
         if found.iter().any(is_same) {
-            return Err(at_fault("has the name and the mechanism of one before it"));
+            return Err(error_at("has the name and the mechanism of one before it"));
         }
         found.push(credential);
         rest = after;
@@ -95,25 +95,25 @@ fn read(text: &str) -> Result<Vec<InitialCredential>, String> {
 }
 
 /// The first credential, and what stands behind it.
-fn read_one(text: &str) -> Result<(InitialCredential, &str), String> {
+fn parse_credential(text: &str) -> Result<(InitialCredential, &str), String> {
     let (mechanism, mut rest) = text.split_once("=[").ok_or("has no [ behind its mechanism")?;
     let mut mechanisms = ScramMechanism::ALL.into_iter();
     let mechanism = mechanisms.find(|known| known.name() == mechanism.trim());
     let mechanism = mechanism.ok_or("has another mechanism than SCRAM-SHA-256 and SCRAM-SHA-512")?;
-    let mut parts = Parts::default();
+    let mut parts = CredentialFields::default();
     loop {
         let (key, value) = rest.split_once('=').ok_or("has a part without =")?;
-        let (value, behind) = value_of(value).ok_or("does not end with ]")?;
+        let (value, remainder) = split_value(value).ok_or("does not end with ]")?;
         parts.put(key.trim(), value)?;
-        match behind {
-            Behind::More(more) => rest = more,
-            Behind::End(after) => return Ok((parts.credential(mechanism)?, after)),
+        match remainder {
+            Remainder::More(more) => rest = more,
+            Remainder::End(after) => return Ok((parts.credential(mechanism)?, after)),
         }
     }
 }
 
 /// What stands behind a value.
-enum Behind<'a> {
+enum Remainder<'a> {
     /// Another part of the same credential.
     More(&'a str),
     /// The next credential, if there is one.
@@ -121,34 +121,34 @@ enum Behind<'a> {
 }
 
 /// A value, and what stands behind it. In quotes it may hold commas and brackets.
-fn value_of(text: &str) -> Option<(&str, Behind<'_>)> {
+fn split_value(text: &str) -> Option<(&str, Remainder<'_>)> {
     if let Some(quoted) = text.strip_prefix('"') {
         let mut quotes = quoted.match_indices('"');
-        let found = quotes.find_map(|(at, _)| Some((&quoted[..at], behind(&quoted[at + 1..])?)));
+        let found = quotes.find_map(|(at, _)| Some((&quoted[..at], parse_remainder(&quoted[at + 1..])?)));
         if found.is_some() {
             return found;
         }
     }
     let mut ends = text.match_indices([',', ']']);
-    ends.find_map(|(at, _)| Some((&text[..at], behind(&text[at..])?)))
+    ends.find_map(|(at, _)| Some((&text[..at], parse_remainder(&text[at..])?)))
 }
 
 /// What follows where a value may have ended; `None` where it goes on. A bracket may be part of a password: only one with nothing
 /// or a semicolon behind it ends a credential.
-fn behind(text: &str) -> Option<Behind<'_>> {
+fn parse_remainder(text: &str) -> Option<Remainder<'_>> {
     if let Some(more) = text.strip_prefix(',') {
-        return Some(Behind::More(more));
+        return Some(Remainder::More(more));
     }
     let after = text.strip_prefix(']')?.trim_start();
     match after.strip_prefix(';') {
-        Some(next) => Some(Behind::End(next.trim_start())),
-        None => after.is_empty().then_some(Behind::End("")),
+        Some(next) => Some(Remainder::End(next.trim_start())),
+        None => after.is_empty().then_some(Remainder::End("")),
     }
 }
 
 /// The parts of one credential.
 #[derive(Default)]
-struct Parts<'a> {
+struct CredentialFields<'a> {
     name: Option<&'a str>,
     password: Option<&'a str>,
     salt: Option<&'a str>,
@@ -156,7 +156,7 @@ struct Parts<'a> {
     iterations: Option<&'a str>,
 }
 
-impl<'a> Parts<'a> {
+impl<'a> CredentialFields<'a> {
     fn put(&mut self, key: &str, value: &'a str) -> Result<(), String> {
         let part = match key {
             "name" => &mut self.name,
@@ -180,8 +180,8 @@ impl<'a> Parts<'a> {
     }
 
     fn credential(self, mechanism: ScramMechanism) -> Result<InitialCredential, String> {
-        let given = |part: Option<&'a str>| part.filter(|value| !value.is_empty());
-        let user = given(self.name).ok_or("has no name")?.to_owned();
+        let non_empty = |part: Option<&'a str>| part.filter(|value| !value.is_empty());
+        let user = non_empty(self.name).ok_or("has no name")?.to_owned();
         let iterations = match self.iterations {
             None => Some(ITERATIONS_MIN),
             Some(text) => text.parse().ok(),
@@ -194,9 +194,9 @@ impl<'a> Parts<'a> {
             let bytes = bytes.map_err(|_| format!("has a {key} that is not base64"))?;
             Ok::<_, String>(bytes.map(Bytes::from))
         };
-        let salt = decoded(given(self.salt), "salt")?;
-        let salted = decoded(given(self.salted_password), "saltedpassword")?;
-        let with = match (given(self.password), salted, salt) {
+        let salt = decoded(non_empty(self.salt), "salt")?;
+        let salted = decoded(non_empty(self.salted_password), "saltedpassword")?;
+        let secret = match (non_empty(self.password), salted, salt) {
             (Some(password), None, salt) => InitialSecret::Password {
                 password: Secret::new(password),
                 salt,
@@ -212,7 +212,7 @@ impl<'a> Parts<'a> {
         Ok(InitialCredential {
             user,
             mechanism,
-            with,
+            secret,
             iterations,
         })
     }

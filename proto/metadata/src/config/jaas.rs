@@ -11,7 +11,7 @@ use super::tls::Secret;
 
 /// One login module with its options.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Jaas {
+pub(super) struct JaasConfig {
     /// The class of the module.
     pub module: String,
     /// What it is told; of an option given twice the last value counts.
@@ -19,9 +19,9 @@ pub(super) struct Jaas {
 }
 
 /// No names of options either: they hold those of users.
-impl fmt::Debug for Jaas {
+impl fmt::Debug for JaasConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Jaas")
+        f.debug_struct("JaasConfig")
             .field("module", &self.module)
             .finish_non_exhaustive()
     }
@@ -29,39 +29,39 @@ impl fmt::Debug for Jaas {
 
 const FLAGS: [&str; 4] = ["required", "requisite", "sufficient", "optional"];
 
-impl Jaas {
+impl JaasConfig {
     /// Reads the text.
     ///
     /// # Errors
     /// What is wrong at which letter, without any part of the text.
-    pub fn read(text: &str) -> Result<Jaas, String> {
-        let mut tokens = Tokens {
-            letters: text.chars().peekable(),
-            taken: 0,
+    pub fn parse(text: &str) -> Result<JaasConfig, String> {
+        let mut tokens = Tokenizer {
+            chars: text.chars().peekable(),
+            position: 0,
         };
         let Token::Word(module) = tokens.next()? else {
-            return Err(tokens.wrong("a login module is expected"));
+            return Err(tokens.error("a login module is expected"));
         };
         match tokens.next()? {
             Token::Word(flag) if FLAGS.iter().any(|known| known.eq_ignore_ascii_case(&flag)) => {}
-            _ => return Err(tokens.wrong("the word required is expected after the login module")),
+            _ => return Err(tokens.error("the word required is expected after the login module")),
         }
         let mut options = BTreeMap::new();
         loop {
             let name = match tokens.next()? {
-                Token::Sign(';') => break,
-                Token::End => return Err(tokens.wrong("a semicolon must end it")),
+                Token::Symbol(';') => break,
+                Token::End => return Err(tokens.error("a semicolon must end it")),
                 Token::Word(name) => name,
-                Token::Sign(_) => return Err(tokens.wrong(OPTION)),
+                Token::Symbol(_) => return Err(tokens.error(OPTION_EXPECTED)),
             };
             match (tokens.next()?, tokens.next()?) {
-                (Token::Sign('='), Token::Word(value)) => options.insert(name, Secret::new(value)),
-                _ => return Err(tokens.wrong(OPTION)),
+                (Token::Symbol('='), Token::Word(value)) => options.insert(name, Secret::new(value)),
+                _ => return Err(tokens.error(OPTION_EXPECTED)),
             };
         }
         match tokens.next()? {
-            Token::End => Ok(Jaas { module, options }),
-            _ => Err(tokens.wrong("there can be only one login module")),
+            Token::End => Ok(JaasConfig { module, options }),
+            _ => Err(tokens.error("there can be only one login module")),
         }
     }
 
@@ -74,96 +74,96 @@ impl Jaas {
     }
 }
 
-const OPTION: &str = "an option is expected, as name=\"value\" with the value in quotation marks";
+const OPTION_EXPECTED: &str = "an option is expected, as name=\"value\" with the value in quotation marks";
 
 #[derive(Debug, PartialEq, Eq)]
 enum Token {
     /// A word or a text in quotation marks: both mean the same.
     Word(String),
-    Sign(char),
+    Symbol(char),
     End,
 }
 
-struct Tokens<'a> {
-    letters: Peekable<Chars<'a>>,
+struct Tokenizer<'a> {
+    chars: Peekable<Chars<'a>>,
     /// How many letters were taken.
-    taken: usize,
+    position: usize,
 }
 
-impl Tokens<'_> {
-    fn wrong(&self, what: &str) -> String {
-        format!("{what} (at letter {} of it)", self.taken.max(1))
+impl Tokenizer<'_> {
+    fn error(&self, what: &str) -> String {
+        format!("{what} (at letter {} of it)", self.position.max(1))
     }
 
-    fn take(&mut self) -> Option<char> {
-        let letter = self.letters.next();
-        self.taken += usize::from(letter.is_some());
-        letter
+    fn next_char(&mut self) -> Option<char> {
+        let ch = self.chars.next();
+        self.position += usize::from(ch.is_some());
+        ch
     }
 
     fn next(&mut self) -> Result<Token, String> {
         loop {
-            let Some(letter) = self.take() else {
+            let Some(ch) = self.next_char() else {
                 return Ok(Token::End);
             };
-            match letter {
+            match ch {
                 blank if blank <= ' ' => {}
                 '/' => self.skip_comment(),
-                '"' | '\'' => return self.quoted(letter).map(Token::Word),
+                '"' | '\'' => return self.quoted(ch).map(Token::Word),
                 // Kafka takes these for the beginning of a number, and a number for no value.
                 digit if digit.is_ascii_digit() || matches!(digit, '.' | '-') => {
-                    return Ok(Token::Sign(digit));
+                    return Ok(Token::Symbol(digit));
                 }
-                first if is_of_word(first) => return Ok(Token::Word(self.word(first))),
-                sign => return Ok(Token::Sign(sign)),
+                first if is_word_char(first) => return Ok(Token::Word(self.word(first))),
+                symbol => return Ok(Token::Symbol(symbol)),
             }
         }
     }
 
     /// From `/*` to `*/`, else to the end of the line.
     fn skip_comment(&mut self) {
-        if self.letters.peek() != Some(&'*') {
-            while self.take().is_some_and(|letter| !matches!(letter, '\n' | '\r')) {}
+        if self.chars.peek() != Some(&'*') {
+            while self.next_char().is_some_and(|ch| !matches!(ch, '\n' | '\r')) {}
             return;
         }
-        self.take();
+        self.next_char();
         let mut before = ' ';
-        while let Some(letter) = self.take() {
-            if (before, letter) == ('*', '/') {
+        while let Some(ch) = self.next_char() {
+            if (before, ch) == ('*', '/') {
                 return;
             }
-            before = letter;
+            before = ch;
         }
     }
 
     fn word(&mut self, first: char) -> String {
         let mut word = String::from(first);
-        while let Some(letter) = self.letters.peek().copied().filter(|letter| is_of_word(*letter)) {
-            word.push(letter);
-            self.take();
+        while let Some(ch) = self.chars.peek().copied().filter(|ch| is_word_char(*ch)) {
+            word.push(ch);
+            self.next_char();
         }
         word
     }
 
-    fn quoted(&mut self, mark: char) -> Result<String, String> {
+    fn quoted(&mut self, quote_char: char) -> Result<String, String> {
         let mut text = String::new();
         loop {
-            match self.take() {
-                Some(letter) if letter == mark => return Ok(text),
+            match self.next_char() {
+                Some(ch) if ch == quote_char => return Ok(text),
                 Some('\\') => text.extend(self.escaped()),
                 None | Some('\n' | '\r') => {
-                    return Err(self.wrong("a quotation mark is not closed on its line"));
+                    return Err(self.error("a quotation mark is not closed on its line"));
                 }
-                Some(letter) => text.push(letter),
+                Some(ch) => text.push(ch),
             }
         }
     }
 
     /// What a backslash and the letters after it mean; nothing at the end of the text.
     fn escaped(&mut self) -> Option<char> {
-        let letter = self.take()?;
-        let Some(mut number) = letter.to_digit(8) else {
-            return Some(match letter {
+        let ch = self.next_char()?;
+        let Some(mut number) = ch.to_digit(8) else {
+            return Some(match ch {
                 'a' => '\u{7}',
                 'b' => '\u{8}',
                 'f' => '\u{c}',
@@ -177,18 +177,18 @@ impl Tokens<'_> {
         // Up to three octal digits, as far as they make one byte.
         let more = if number <= 3 { 2 } else { 1 };
         for _ in 0..more {
-            let Some(digit) = self.letters.peek().and_then(|letter| letter.to_digit(8)) else {
+            let Some(digit) = self.chars.peek().and_then(|ch| ch.to_digit(8)) else {
                 break;
             };
             number = number * 8 + digit;
-            self.take();
+            self.next_char();
         }
         char::from_u32(number)
     }
 }
 
-fn is_of_word(letter: char) -> bool {
-    letter.is_ascii_alphanumeric() || matches!(letter, '.' | '-' | '_' | '$') || '\u{a0}' <= letter
+fn is_word_char(ch: char) -> bool {
+    ch.is_ascii_alphanumeric() || matches!(ch, '.' | '-' | '_' | '$') || '\u{a0}' <= ch
 }
 
 #[cfg(test)]
@@ -198,7 +198,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> (String, Vec<(String, String)>) {
-        let jaas = Jaas::read(text).unwrap();
+        let jaas = JaasConfig::parse(text).unwrap();
         let plain = |(name, value): (&String, &Secret)| (name.clone(), value.reveal().to_owned());
         (jaas.module.clone(), jaas.options.iter().map(plain).collect())
     }
@@ -207,9 +207,9 @@ mod tests {
         read(&format!("a.B required {text};")).1
     }
 
-    fn pairs(given: &[(&str, &str)]) -> Vec<(String, String)> {
+    fn pairs(provided: &[(&str, &str)]) -> Vec<(String, String)> {
         let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-        given.iter().map(owned).collect()
+        provided.iter().map(owned).collect()
     }
 
     #[test]
@@ -249,7 +249,7 @@ mod tests {
 
     #[test]
     fn what_is_wrong_is_told_without_the_text() {
-        for (text, told) in [
+        for (text, properties) in [
             ("", "a login module is expected"),
             ("hunter2", "the word required is expected"),
             ("hunter2 hunter2 hunter2;", "the word required is expected"),
@@ -267,16 +267,16 @@ mod tests {
                 "there can be only one login module",
             ),
         ] {
-            let error = Jaas::read(text).unwrap_err();
-            assert!(error.starts_with(told), "{text}: {error}");
+            let error = JaasConfig::parse(text).unwrap_err();
+            assert!(error.starts_with(properties), "{text}: {error}");
             assert!(!error.contains("hunter2"), "{error}");
         }
     }
 
     /// Writes an option as an operator would.
-    fn written(text: &str) -> String {
-        let escape = |letter: char| match letter {
-            '"' | '\\' => format!("\\{letter}"),
+    fn quote(text: &str) -> String {
+        let escape = |ch: char| match ch {
+            '"' | '\\' => format!("\\{ch}"),
             '\n' => "\\n".to_owned(),
             '\r' => "\\r".to_owned(),
             other => other.to_string(),
@@ -286,15 +286,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_reads_back(given in prop::collection::btree_map(any::<String>(), any::<String>(), 0..5)) {
-            let text: String = given.iter().map(|(name, value)| format!(" {}={}", written(name), written(value))).collect();
-            let expected: Vec<(String, String)> = given.into_iter().collect();
+        fn what_is_written_reads_back(provided in prop::collection::btree_map(any::<String>(), any::<String>(), 0..5)) {
+            let text: String = provided.iter().map(|(name, value)| format!(" {}={}", quote(name), quote(value))).collect();
+            let expected: Vec<(String, String)> = provided.into_iter().collect();
             prop_assert_eq!(options(&text), expected);
         }
 
         #[test]
         fn any_text_is_read_or_refused(text in "([a-z=;/*'\"\\\\0-9 \n.@-]|required|ü){0,40}") {
-            if let Ok(jaas) = Jaas::read(&text) {
+            if let Ok(jaas) = JaasConfig::parse(&text) {
                 prop_assert!(!jaas.module.is_empty() || text.contains(['"', '\'']));
             }
         }

@@ -3,19 +3,19 @@
 
 use std::collections::BTreeMap;
 
-use super::error::{ConfigError, Problem};
+use super::error::{ConfigError, ConfigErrorKind};
 use super::host_port::split_valid_host_port;
-use super::logins::{expect_enabled, login_of_node, server_logins};
+use super::logins::{check_mechanism_enabled, parse_node_sasl, parse_server_sasl};
 use super::node::NodeConfig;
 use super::place::push_once;
-use super::sasl::{LoginSettings, SaslSettings};
-use super::tls::{ClientAuth, Reading, TlsSettings};
+use super::sasl::{SaslClientSettings, SaslServerSettings};
+use super::tls::{ClientAuth, TlsConfigReader, TlsSettings};
 use super::voters::is_unspecified;
 use crate::record::SecurityProtocol;
 
 /// Where a listener binds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Endpoint {
+pub struct ListenerAddress {
     /// The name of the listener, in capitals.
     pub name: String,
     /// The host; `None` is every address.
@@ -37,24 +37,24 @@ pub struct AdvertisedAddress {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerListener {
     /// Where it binds, and its name.
-    pub bind: Endpoint,
+    pub bind: ListenerAddress,
     /// What clients and brokers are told; `None` where `advertised.listeners` leaves it out.
     pub advertised: Option<AdvertisedAddress>,
     /// How it is protected; `None` is plain text.
     pub tls: Option<TlsSettings>,
     /// How callers log in; `None` where they need not.
-    pub sasl: Option<SaslSettings>,
+    pub sasl: Option<SaslServerSettings>,
 }
 
 /// A listener of a controller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControllerListener {
     /// Where it binds, and its name.
-    pub bind: Endpoint,
+    pub bind: ListenerAddress,
     /// How it is protected; `None` is plain text.
     pub tls: Option<TlsSettings>,
     /// How nodes log in; `None` where they need not.
-    pub sasl: Option<SaslSettings>,
+    pub sasl: Option<SaslServerSettings>,
 }
 
 const LISTENERS: &str = "listeners";
@@ -63,10 +63,10 @@ const PROTOCOLS: &str = "listener.security.protocol.map";
 const CONTROLLER_NAMES: &str = "controller.listener.names";
 const INTER_BROKER: &str = "inter.broker.listener.name";
 const INTER_BROKER_PROTOCOL: &str = "security.inter.broker.protocol";
-const BROKERS_LOG_IN_BY: &str = "sasl.mechanism.inter.broker.protocol";
-const LOG_IN_AT_CONTROLLERS_BY: &str = "sasl.mechanism.controller.protocol";
+const INTER_BROKER_MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
+const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
 const CLIENT_AUTH: &str = "ssl.client.auth";
-const SHAPE: &str = "NAME://host:port, separated by commas; ports go up to 65535";
+const EXPECTED_FORMAT: &str = "NAME://host:port, separated by commas; ports go up to 65535";
 
 /// The listeners of a broker and the name of the one that brokers use.
 pub(super) fn broker_listeners(
@@ -76,32 +76,33 @@ pub(super) fn broker_listeners(
     let bound = endpoints(config, LISTENERS, errors);
     check_ports(&bound, errors);
     let protocols = protocols_in_use(config, &bound, errors);
-    let of_controllers = controller_names(config);
+    let controller_listener_names = controller_names(config);
     for endpoint in bound
         .iter()
-        .filter(|endpoint| of_controllers.contains(&endpoint.name))
+        .filter(|endpoint| controller_listener_names.contains(&endpoint.name))
     {
         let allowed = "names that are not in listeners, since this node is a broker";
         errors.push(ConfigError::conflict(CONTROLLER_NAMES, &endpoint.name, allowed));
     }
     let mut listeners = advertise(config, bound, errors);
-    let between = inter_broker_name(config, errors);
+    let inter_broker = inter_broker_name(config, errors);
     for listener in &mut listeners {
         let name = &listener.bind.name;
         listener.tls = server_tls(config, name, &protocols, errors);
         listener.sasl = server_sasl(config, name, &protocols, errors);
-        let shows_certificates = *name == between && listener.sasl.is_none();
-        if let Some(tls) = listener.tls.as_mut().filter(|_| shows_certificates) {
+        let uses_mutual_tls = *name == inter_broker && listener.sasl.is_none();
+        if let Some(tls) = listener.tls.as_mut().filter(|_| uses_mutual_tls) {
             // Brokers show who they are, whatever is asked of clients.
             tls.client_auth = tls.client_auth.max(ClientAuth::Requested);
         }
     }
-    let told = |listener: &BrokerListener| listener.advertised.is_some() && listener.bind.name == between;
-    if !listeners.is_empty() && !listeners.iter().any(told) {
+    let advertised_entry =
+        |listener: &BrokerListener| listener.advertised.is_some() && listener.bind.name == inter_broker;
+    if !listeners.is_empty() && !listeners.iter().any(advertised_entry) {
         let allowed = "the name of one of the advertised listeners";
-        errors.push(ConfigError::conflict(INTER_BROKER, &between, allowed));
+        errors.push(ConfigError::conflict(INTER_BROKER, &inter_broker, allowed));
     }
-    (listeners, between)
+    (listeners, inter_broker)
 }
 
 /// The listeners of a controller: those that `controller.listener.names` names.
@@ -115,7 +116,7 @@ pub(super) fn controller_listeners(
         errors.push(ConfigError::missing(CONTROLLER_NAMES, allowed));
         return Vec::new();
     }
-    if config.given_text(LISTENERS).is_none() {
+    if config.raw_value(LISTENERS).is_none() {
         errors.push(ConfigError::missing(
             LISTENERS,
             format!("{}://host:port must be given", names[0]),
@@ -129,7 +130,7 @@ pub(super) fn controller_listeners(
         let allowed = "only names of controller.listener.names, since this node is a controller";
         errors.push(ConfigError::conflict(LISTENERS, &endpoint.name, allowed));
     }
-    let listener = |bind: Endpoint| {
+    let listener = |bind: ListenerAddress| {
         let mut tls = server_tls(config, &bind.name, &protocols, errors);
         let sasl = server_sasl(config, &bind.name, &protocols, errors);
         if let Some(tls) = tls.as_mut().filter(|_| sasl.is_none()) {
@@ -142,38 +143,47 @@ pub(super) fn controller_listeners(
 }
 
 /// How a broker logs in at others, where the listener between them wants it.
-pub(super) fn login_to_brokers(
+pub(super) fn inter_broker_sasl_settings(
     config: &NodeConfig,
     listeners: &[BrokerListener],
-    between: &str,
+    inter_broker: &str,
     errors: &mut Vec<ConfigError>,
-) -> Option<LoginSettings> {
-    let listener = listeners.iter().find(|listener| listener.bind.name == between)?;
+) -> Option<SaslClientSettings> {
+    let listener = listeners
+        .iter()
+        .find(|listener| listener.bind.name == inter_broker)?;
     listener.sasl.as_ref()?;
-    let login = login_of_node(config, between, BROKERS_LOG_IN_BY, errors);
-    expect_enabled(login.as_ref(), listener.sasl.as_ref(), BROKERS_LOG_IN_BY, errors);
-    login
+    let sasl_client = parse_node_sasl(config, inter_broker, INTER_BROKER_MECHANISM, errors);
+    check_mechanism_enabled(
+        sasl_client.as_ref(),
+        listener.sasl.as_ref(),
+        INTER_BROKER_MECHANISM,
+        errors,
+    );
+    sasl_client
 }
 
 /// How a node logs in at controllers, where they want it; `own` are the listeners of a controller.
-pub(super) fn login_to_controllers(
+pub(super) fn controller_sasl_settings(
     config: &NodeConfig,
-    own: &[ControllerListener],
+    controller_listeners: &[ControllerListener],
     errors: &mut Vec<ConfigError>,
-) -> Option<LoginSettings> {
-    let (name, protocol) = protocol_to_controllers(config)?;
-    if !speaks_sasl(protocol) {
+) -> Option<SaslClientSettings> {
+    let (name, protocol) = controller_protocol(config)?;
+    if !is_sasl(protocol) {
         return None;
     }
-    let login = login_of_node(config, &name, LOG_IN_AT_CONTROLLERS_BY, errors);
-    let own = own.iter().find(|listener| listener.bind.name == name);
-    let sasl = own.and_then(|listener| listener.sasl.as_ref());
-    expect_enabled(login.as_ref(), sasl, LOG_IN_AT_CONTROLLERS_BY, errors);
-    login
+    let sasl_client = parse_node_sasl(config, &name, CONTROLLER_MECHANISM, errors);
+    let controller_listeners = controller_listeners
+        .iter()
+        .find(|listener| listener.bind.name == name);
+    let sasl = controller_listeners.and_then(|listener| listener.sasl.as_ref());
+    check_mechanism_enabled(sasl_client.as_ref(), sasl, CONTROLLER_MECHANISM, errors);
+    sasl_client
 }
 
 /// The first of `controller.listener.names`, and what it speaks.
-fn protocol_to_controllers(config: &NodeConfig) -> Option<(String, SecurityProtocol)> {
+fn controller_protocol(config: &NodeConfig) -> Option<(String, SecurityProtocol)> {
     let name = controller_names(config).into_iter().next()?;
     // What is wrong with the map was said of the listeners.
     let protocols = protocols(config, &mut Vec::new());
@@ -182,21 +192,24 @@ fn protocol_to_controllers(config: &NodeConfig) -> Option<(String, SecurityProto
 }
 
 /// How controllers are dialled: as the first of `controller.listener.names` is protected.
-pub(super) fn tls_to_controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Option<TlsSettings> {
-    let (name, protocol) = protocol_to_controllers(config)?;
+pub(super) fn controller_tls_settings(
+    config: &NodeConfig,
+    errors: &mut Vec<ConfigError>,
+) -> Option<TlsSettings> {
+    let (name, protocol) = controller_protocol(config)?;
     match protocol {
         SecurityProtocol::Plaintext | SecurityProtocol::SaslPlaintext => None,
-        SecurityProtocol::Ssl => Some(own_tls(config, &name, errors)),
+        SecurityProtocol::Ssl => Some(tls_with_key_store(config, &name, errors)),
         // Who logs in needs no certificate.
         SecurityProtocol::SaslSsl => {
-            let (tls, found) = read_tls(config, &name);
+            let (tls, found) = parse_tls(config, &name);
             found.into_iter().for_each(|error| push_once(errors, error));
             Some(tls)
         }
     }
 }
 
-const fn speaks_sasl(protocol: SecurityProtocol) -> bool {
+const fn is_sasl(protocol: SecurityProtocol) -> bool {
     matches!(
         protocol,
         SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl
@@ -209,9 +222,9 @@ fn server_sasl(
     name: &str,
     protocols: &BTreeMap<String, SecurityProtocol>,
     errors: &mut Vec<ConfigError>,
-) -> Option<SaslSettings> {
-    let wants = protocols.get(name).copied().is_some_and(speaks_sasl);
-    wants.then(|| server_logins(config, name, errors))
+) -> Option<SaslServerSettings> {
+    let requires_sasl = protocols.get(name).copied().is_some_and(is_sasl);
+    requires_sasl.then(|| parse_server_sasl(config, name, errors))
 }
 
 /// How a listener is protected, if it is.
@@ -223,12 +236,12 @@ fn server_tls(
 ) -> Option<TlsSettings> {
     match protocols.get(name)? {
         SecurityProtocol::Plaintext | SecurityProtocol::SaslPlaintext => None,
-        SecurityProtocol::Ssl => Some(own_tls(config, name, errors)),
+        SecurityProtocol::Ssl => Some(tls_with_key_store(config, name, errors)),
         SecurityProtocol::SaslSsl => {
-            let mut tls = own_tls(config, name, errors);
+            let mut tls = tls_with_key_store(config, name, errors);
             // As in Kafka, who logs in is asked for a certificate only where the listener itself says so.
-            let asked = config.given_at(name, None, CLIENT_AUTH);
-            if asked.is_none_or(|(key, _)| key == CLIENT_AUTH) {
+            let requested = config.scoped_value(name, None, CLIENT_AUTH);
+            if requested.is_none_or(|(key, _)| key == CLIENT_AUTH) {
                 tls.client_auth = ClientAuth::None;
             }
             Some(tls)
@@ -237,8 +250,8 @@ fn server_tls(
 }
 
 /// `ssl.*` of a listener, which must name a key and a certificate.
-fn own_tls(config: &NodeConfig, name: &str, errors: &mut Vec<ConfigError>) -> TlsSettings {
-    let (tls, mut found) = read_tls(config, name);
+fn tls_with_key_store(config: &NodeConfig, name: &str, errors: &mut Vec<ConfigError>) -> TlsSettings {
+    let (tls, mut found) = parse_tls(config, name);
     if found.is_empty() && tls.key_store.is_none() {
         let key = format!("{}ssl.keystore.location", tls.prefix);
         let allowed = format!("the listener {name} speaks TLS, and needs a key and a certificate");
@@ -249,13 +262,13 @@ fn own_tls(config: &NodeConfig, name: &str, errors: &mut Vec<ConfigError>) -> Tl
 }
 
 /// `ssl.*` of a listener, and what is wrong with it.
-fn read_tls(config: &NodeConfig, name: &str) -> (TlsSettings, Vec<ConfigError>) {
-    let reading = Reading {
-        prefix: config.prefix_of(name),
-        given: &|key| config.given_for(name, key),
+fn parse_tls(config: &NodeConfig, name: &str) -> (TlsSettings, Vec<ConfigError>) {
+    let reader = TlsConfigReader {
+        prefix: config.listener_prefix(name),
+        lookup: &|key| config.listener_value(name, key),
     };
     let mut found = Vec::new();
-    (reading.settings(&mut found), found)
+    (reader.settings(&mut found), found)
 }
 
 fn controller_names(config: &NodeConfig) -> Vec<String> {
@@ -267,11 +280,11 @@ fn controller_names(config: &NodeConfig) -> Vec<String> {
 }
 
 /// What others dial to reach a controller that is not among its own voters.
-pub(super) fn advertised_by_controller(
+pub(super) fn controller_advertised_endpoint(
     config: &NodeConfig,
     listeners: &[ControllerListener],
     errors: &mut Vec<ConfigError>,
-) -> Option<Endpoint> {
+) -> Option<ListenerAddress> {
     let name = controller_names(config).into_iter().next()?;
     let bound = listeners.iter().map(|listener| listener.bind.clone());
     let mut all = endpoints(config, ADVERTISED, errors).into_iter().chain(bound);
@@ -285,11 +298,16 @@ pub(super) fn advertised_by_controller(
 }
 
 /// The endpoints of a key, errors for entries that are none and for names given twice.
-fn endpoints(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> Vec<Endpoint> {
-    let mut found: Vec<Endpoint> = Vec::new();
+fn endpoints(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> Vec<ListenerAddress> {
+    let mut found: Vec<ListenerAddress> = Vec::new();
     for entry in config.list(key) {
-        match read_endpoint(&entry) {
-            None => errors.push(ConfigError::new(key, Some(&entry), Problem::WrongType, SHAPE)),
+        match parse_endpoint(&entry) {
+            None => errors.push(ConfigError::new(
+                key,
+                Some(&entry),
+                ConfigErrorKind::WrongType,
+                EXPECTED_FORMAT,
+            )),
             Some(endpoint) if found.iter().any(|known| known.name == endpoint.name) => {
                 errors.push(ConfigError::conflict(key, &entry, "each name only once"));
             }
@@ -299,15 +317,15 @@ fn endpoints(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> V
     found
 }
 
-fn read_endpoint(entry: &str) -> Option<Endpoint> {
+fn parse_endpoint(entry: &str) -> Option<ListenerAddress> {
     let (name, address) = entry.split_once("://")?;
     let (host, port) = split_valid_host_port(address)?;
-    let plain = !name.is_empty()
+    let is_valid = !name.is_empty()
         && name
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
-    plain.then_some(())?;
-    Some(Endpoint {
+    is_valid.then_some(())?;
+    Some(ListenerAddress {
         name: name.to_ascii_uppercase(),
         host: (!host.is_empty()).then(|| host.to_owned()),
         port,
@@ -315,15 +333,16 @@ fn read_endpoint(entry: &str) -> Option<Endpoint> {
 }
 
 /// Two listeners share a port only as the IPv4 and the IPv6 address of it.
-fn check_ports(bound: &[Endpoint], errors: &mut Vec<ConfigError>) {
+fn check_ports(bound: &[ListenerAddress], errors: &mut Vec<ConfigError>) {
     for (index, later) in bound
         .iter()
         .enumerate()
         .filter(|(_, endpoint)| endpoint.port != 0)
     {
-        let clashes = |earlier: &&Endpoint| earlier.port == later.port && !is_pair(earlier, later);
+        let clashes =
+            |earlier: &&ListenerAddress| earlier.port == later.port && !is_dual_stack_pair(earlier, later);
         if bound[..index].iter().any(|earlier| clashes(&earlier)) {
-            let shown = format!(
+            let display_value = format!(
                 "{}://{}:{}",
                 later.name,
                 later.host.as_deref().unwrap_or_default(),
@@ -331,26 +350,26 @@ fn check_ports(bound: &[Endpoint], errors: &mut Vec<ConfigError>) {
             );
             errors.push(ConfigError::conflict(
                 LISTENERS,
-                &shown,
+                &display_value,
                 "a port of its own for each listener",
             ));
         }
     }
 }
 
-fn is_pair(left: &Endpoint, right: &Endpoint) -> bool {
-    let is_v6 = |endpoint: &Endpoint| endpoint.host.as_deref().is_some_and(|host| host.contains(':'));
-    let is_v4 = |endpoint: &Endpoint| {
+fn is_dual_stack_pair(left: &ListenerAddress, valid: &ListenerAddress) -> bool {
+    let is_v6 = |endpoint: &ListenerAddress| endpoint.host.as_deref().is_some_and(|host| host.contains(':'));
+    let is_v4 = |endpoint: &ListenerAddress| {
         let dotted = |host: &str| host.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
         endpoint.host.as_deref().is_some_and(dotted)
     };
-    (is_v4(left) && is_v6(right)) || (is_v6(left) && is_v4(right))
+    (is_v4(left) && is_v6(valid)) || (is_v6(left) && is_v4(valid))
 }
 
 /// The protocols; errors for listeners in use that have none.
 fn protocols_in_use(
     config: &NodeConfig,
-    bound: &[Endpoint],
+    bound: &[ListenerAddress],
     errors: &mut Vec<ConfigError>,
 ) -> BTreeMap<String, SecurityProtocol> {
     let protocols = protocols(config, errors);
@@ -381,13 +400,13 @@ fn protocols(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> BTreeMap<Str
                 errors.push(ConfigError::new(
                     PROTOCOLS,
                     Some(entry),
-                    Problem::OutOfRange,
+                    ConfigErrorKind::OutOfRange,
                     allowed,
                 ));
             }
         }
     }
-    if config.given_text(PROTOCOLS).is_none() {
+    if config.raw_value(PROTOCOLS).is_none() {
         for name in controller_names(config) {
             found.entry(name).or_insert(SecurityProtocol::Plaintext);
         }
@@ -398,18 +417,18 @@ fn protocols(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> BTreeMap<Str
 /// What is told of each listener: `advertised.listeners`, or where it binds.
 fn advertise(
     config: &NodeConfig,
-    bound: Vec<Endpoint>,
+    bound: Vec<ListenerAddress>,
     errors: &mut Vec<ConfigError>,
 ) -> Vec<BrokerListener> {
-    let given = config.given_text(ADVERTISED).is_some();
-    let told = if given {
+    let provided = config.raw_value(ADVERTISED).is_some();
+    let advertised_entry = if provided {
         endpoints(config, ADVERTISED, errors)
     } else {
         bound.clone()
     };
-    for endpoint in &told {
+    for endpoint in &advertised_entry {
         if endpoint.host.as_deref().is_some_and(is_unspecified) {
-            let shown = format!(
+            let display_value = format!(
                 "{}://{}:{}",
                 endpoint.name,
                 endpoint.host.as_deref().unwrap_or_default(),
@@ -417,7 +436,7 @@ fn advertise(
             );
             errors.push(ConfigError::conflict(
                 ADVERTISED,
-                &shown,
+                &display_value,
                 "an address that clients can reach, for each listener",
             ));
         }
@@ -430,7 +449,8 @@ fn advertise(
         }
     }
     let advertised = |name: &str| {
-        told.iter()
+        advertised_entry
+            .iter()
             .find(|endpoint| endpoint.name == name)
             .map(|endpoint| AdvertisedAddress {
                 host: endpoint.host.clone(),
@@ -450,7 +470,7 @@ fn advertise(
 
 fn inter_broker_name(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> String {
     let named = config.text(INTER_BROKER);
-    if let (Some(name), Some(_)) = (&named, config.given_text(INTER_BROKER_PROTOCOL)) {
+    if let (Some(name), Some(_)) = (&named, config.raw_value(INTER_BROKER_PROTOCOL)) {
         let allowed = format!("only one of this and {INTER_BROKER_PROTOCOL}");
         errors.push(ConfigError::conflict(INTER_BROKER, name, allowed));
     }

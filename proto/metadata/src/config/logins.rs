@@ -5,99 +5,117 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::error::{ConfigError, Problem};
-use super::jaas::Jaas;
+use super::error::{ConfigError, ConfigErrorKind};
+use super::jaas::JaasConfig;
 use super::node::NodeConfig;
-use super::place::{Place, push_once};
-use super::sasl::{ENABLED, JAAS, LoginSettings, LoginWith, SESSION, SaslMechanism, SaslSettings};
+use super::place::{SaslScope, push_once};
+use super::sasl::{
+    ENABLED_MECHANISMS, JAAS, MAX_REAUTH_MS, SaslClientSettings, SaslCredentials, SaslMechanism,
+    SaslServerSettings,
+};
 use super::tls::Secret;
-use super::tokens::{token_settings, token_source};
+use super::tokens::{parse_jwt_settings, parse_token_endpoint};
 use super::value::Value;
 
-const LOGIN_BYTES: &str = "sasl.server.max.receive.size";
+const MAX_RECEIVE_SIZE: &str = "sasl.server.max.receive.size";
 const FAILURE_DELAY: &str = "connection.failed.authentication.delay.ms";
 
 /// How callers log in at a listener.
-pub(super) fn server_logins(
+pub(super) fn parse_server_sasl(
     config: &NodeConfig,
     listener: &str,
     errors: &mut Vec<ConfigError>,
-) -> SaslSettings {
-    let mechanisms = enabled(config, listener, errors);
-    let mut settings = SaslSettings {
-        prefix: config.prefix_of(listener),
+) -> SaslServerSettings {
+    let mechanisms = enabled_mechanisms(config, listener, errors);
+    let mut settings = SaslServerSettings {
+        prefix: config.listener_prefix(listener),
         mechanisms: mechanisms.clone(),
         plain_users: BTreeMap::new(),
-        tokens: None,
-        sessions: BTreeMap::new(),
-        token_bytes_max: login_bytes(config, listener, errors),
+        oauth: None,
+        session_lifetimes: BTreeMap::new(),
+        receive_bytes_max: max_receive_size(config, listener, errors),
         failure_delay: failure_delay(config, errors),
     };
     for mechanism in mechanisms {
-        let given = |key: &str| config.given_at(listener, Some(mechanism), key);
-        let place = Place {
-            given: &given,
-            prefix: NodeConfig::prefix_at(listener, Some(mechanism)),
+        let provided = |key: &str| config.scoped_value(listener, Some(mechanism), key);
+        let scope = SaslScope {
+            lookup: &provided,
+            prefix: NodeConfig::scoped_prefix(listener, Some(mechanism)),
             mechanism,
         };
-        expect_own_classes(&place, errors);
+        check_builtin_classes(&scope, errors);
         let before = errors.len();
-        let jaas = place.jaas(errors);
+        let jaas = scope.jaas(errors);
         match mechanism {
             SaslMechanism::Plain if errors.len() == before => {
-                settings.plain_users = plain_users(&place, jaas.as_ref(), errors);
+                settings.plain_users = plain_users(&scope, jaas.as_ref(), errors);
             }
             SaslMechanism::Plain | SaslMechanism::Scram(_) => {}
-            SaslMechanism::OauthBearer => settings.tokens = token_settings(&place, jaas.as_ref(), errors),
+            SaslMechanism::OauthBearer => settings.oauth = parse_jwt_settings(&scope, jaas.as_ref(), errors),
         }
-        let lasts = given(SESSION).and_then(|(_, value)| u64::try_from(value.integer()?).ok());
-        if let Some(millis) = lasts.filter(|millis| 0 < *millis) {
-            settings.sessions.insert(mechanism, Duration::from_millis(millis));
+        let session_ms = provided(MAX_REAUTH_MS).and_then(|(_, value)| u64::try_from(value.integer()?).ok());
+        if let Some(millis) = session_ms.filter(|millis| 0 < *millis) {
+            settings
+                .session_lifetimes
+                .insert(mechanism, Duration::from_millis(millis));
         }
     }
     settings
 }
 
 /// The mechanisms of a listener. Kafka's default is one that is not spoken here, so they must be given.
-fn enabled(config: &NodeConfig, listener: &str, errors: &mut Vec<ConfigError>) -> Vec<SaslMechanism> {
-    let Some((name, Value::List(names))) = config.given_at(listener, None, ENABLED) else {
-        let allowed = format!("the listener {listener} speaks SASL; {}", one_of_ours());
-        push_once(errors, ConfigError::missing(ENABLED, allowed));
+fn enabled_mechanisms(
+    config: &NodeConfig,
+    listener: &str,
+    errors: &mut Vec<ConfigError>,
+) -> Vec<SaslMechanism> {
+    let Some((name, Value::List(names))) = config.scoped_value(listener, None, ENABLED_MECHANISMS) else {
+        let allowed = format!(
+            "the listener {listener} speaks SASL; {}",
+            supported_mechanisms_hint()
+        );
+        push_once(errors, ConfigError::missing(ENABLED_MECHANISMS, allowed));
         return Vec::new();
     };
     let mut found = Vec::new();
-    for given in &names {
-        match SaslMechanism::named(given) {
+    for provided in &names {
+        match SaslMechanism::from_name(provided) {
             Some(mechanism) => found.push(mechanism),
             None => push_once(
                 errors,
-                ConfigError::new(&name, Some(given), Problem::Protection, one_of_ours()),
+                ConfigError::new(
+                    &name,
+                    Some(provided),
+                    ConfigErrorKind::Unsupported,
+                    supported_mechanisms_hint(),
+                ),
             ),
         }
     }
     if names.is_empty() {
-        push_once(errors, ConfigError::missing(&name, one_of_ours()));
+        push_once(errors, ConfigError::missing(&name, supported_mechanisms_hint()));
     }
     found
 }
 
-fn one_of_ours() -> String {
+fn supported_mechanisms_hint() -> String {
     let names = SaslMechanism::ALL.map(SaslMechanism::name).join(", ");
     format!("give one of {names}; GSSAPI (Kerberos), Kafka's default, is not spoken")
 }
 
-fn login_bytes(config: &NodeConfig, listener: &str, errors: &mut Vec<ConfigError>) -> u32 {
-    let given = config.given_at(listener, None, LOGIN_BYTES);
-    let (name, value) = given.unwrap_or_else(|| (LOGIN_BYTES.to_owned(), config.value(LOGIN_BYTES)));
+fn max_receive_size(config: &NodeConfig, listener: &str, errors: &mut Vec<ConfigError>) -> u32 {
+    let provided = config.scoped_value(listener, None, MAX_RECEIVE_SIZE);
+    let (name, value) =
+        provided.unwrap_or_else(|| (MAX_RECEIVE_SIZE.to_owned(), config.value(MAX_RECEIVE_SIZE)));
     let number = value.integer().unwrap_or_default();
     match u32::try_from(number) {
         Ok(bytes) if 0 < bytes => bytes,
         _ => {
-            let shown = number.to_string();
+            let display_value = number.to_string();
             let allowed = "a whole number of 1 or more";
             push_once(
                 errors,
-                ConfigError::new(&name, Some(&shown), Problem::OutOfRange, allowed),
+                ConfigError::new(&name, Some(&display_value), ConfigErrorKind::OutOfRange, allowed),
             );
             1
         }
@@ -122,13 +140,13 @@ fn failure_delay(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Duration
 
 /// `user_NAME="password"` of the listener's `sasl.jaas.config`.
 fn plain_users(
-    place: &Place<'_>,
-    jaas: Option<&Jaas>,
+    scope: &SaslScope<'_>,
+    jaas: Option<&JaasConfig>,
     errors: &mut Vec<ConfigError>,
 ) -> BTreeMap<String, Secret> {
-    const ONE: &str = "user_NAME=\"PASSWORD\"";
+    const USER_OPTION: &str = "user_NAME=\"PASSWORD\"";
     let Some(jaas) = jaas else {
-        errors.push(place.jaas_missing(ONE));
+        errors.push(scope.jaas_missing(USER_OPTION));
         return BTreeMap::new();
     };
     let user = |(name, password): (&String, &Secret)| {
@@ -137,122 +155,137 @@ fn plain_users(
     };
     let users: BTreeMap<String, Secret> = jaas.options.iter().filter_map(user).collect();
     if users.is_empty() {
-        let allowed = format!("nobody could log in: it must have {ONE} for each user");
-        errors.push(place.wrong(JAAS, Problem::Missing, allowed));
+        let allowed = format!("nobody could log in: it must have {USER_OPTION} for each user");
+        errors.push(scope.error(JAAS, ConfigErrorKind::Missing, allowed));
     }
     if users.values().any(|password| password.reveal().is_empty()) {
-        errors.push(place.wrong(JAAS, Problem::OutOfRange, "a user's password must not be empty"));
+        errors.push(scope.error(
+            JAAS,
+            ConfigErrorKind::OutOfRange,
+            "a user's password must not be empty",
+        ));
     }
     users
 }
 
 /// How a node logs in at others: the way that `key` names, with what the listener's own `sasl.jaas.config` says.
-pub(super) fn login_of_node(
+pub(super) fn parse_node_sasl(
     config: &NodeConfig,
     listener: &str,
     key: &str,
     errors: &mut Vec<ConfigError>,
-) -> Option<LoginSettings> {
-    let Some(name) = config.given_text(key) else {
-        let allowed = format!("nodes log in at the listener {listener}; {}", one_of_ours());
+) -> Option<SaslClientSettings> {
+    let Some(name) = config.raw_value(key) else {
+        let allowed = format!(
+            "nodes log in at the listener {listener}; {}",
+            supported_mechanisms_hint()
+        );
         errors.push(ConfigError::missing(key, allowed));
         return None;
     };
-    let Some(mechanism) = SaslMechanism::named(name.trim()) else {
+    let Some(mechanism) = SaslMechanism::from_name(name.trim()) else {
         errors.push(ConfigError::new(
             key,
             Some(name),
-            Problem::Protection,
-            one_of_ours(),
+            ConfigErrorKind::Unsupported,
+            supported_mechanisms_hint(),
         ));
         return None;
     };
-    let given = |key: &str| config.given_at(listener, Some(mechanism), key);
-    let place = Place {
-        given: &given,
-        prefix: NodeConfig::prefix_at(listener, Some(mechanism)),
+    let provided = |key: &str| config.scoped_value(listener, Some(mechanism), key);
+    let scope = SaslScope {
+        lookup: &provided,
+        prefix: NodeConfig::scoped_prefix(listener, Some(mechanism)),
         mechanism,
     };
     let mut found = Vec::new();
-    let login = login(&place, &mut found);
+    let sasl_client = parse_sasl_credentials(&scope, &mut found);
     // What is wrong with a listener of this node was said already.
     found.into_iter().for_each(|error| push_once(errors, error));
-    login
+    sasl_client
 }
 
 /// Refuses a way by which nodes log in and which the listener itself does not let in.
-pub(super) fn expect_enabled(
-    login: Option<&LoginSettings>,
-    at: Option<&SaslSettings>,
+pub(super) fn check_mechanism_enabled(
+    sasl_client: Option<&SaslClientSettings>,
+    server: Option<&SaslServerSettings>,
     key: &str,
     errors: &mut Vec<ConfigError>,
 ) {
-    let (Some(login), Some(at)) = (login, at) else {
+    let (Some(sasl_client), Some(server)) = (sasl_client, server) else {
         return;
     };
-    if !at.mechanisms.is_empty() && !at.mechanisms.contains(&login.mechanism) {
-        let allowed = format!("one of {}{ENABLED}, or no node could log in", at.prefix);
-        errors.push(ConfigError::conflict(key, login.mechanism.name(), allowed));
+    if !server.mechanisms.is_empty() && !server.mechanisms.contains(&sasl_client.mechanism) {
+        let allowed = format!(
+            "one of {}{ENABLED_MECHANISMS}, or no node could log in",
+            server.prefix
+        );
+        errors.push(ConfigError::conflict(key, sasl_client.mechanism.name(), allowed));
     }
 }
 
 /// How a client logs in; `name` is its `sasl.mechanism`.
-pub(super) fn login_of_client(
+pub(super) fn parse_client_sasl(
     name: Option<&str>,
-    given: &dyn Fn(&str) -> Option<(String, Value)>,
+    provided: &dyn Fn(&str) -> Option<(String, Value)>,
     errors: &mut Vec<ConfigError>,
-) -> Option<LoginSettings> {
+) -> Option<SaslClientSettings> {
     const KEY: &str = "sasl.mechanism";
     let Some(name) = name else {
-        errors.push(ConfigError::missing(KEY, one_of_ours()));
+        errors.push(ConfigError::missing(KEY, supported_mechanisms_hint()));
         return None;
     };
-    let Some(mechanism) = SaslMechanism::named(name.trim()) else {
+    let Some(mechanism) = SaslMechanism::from_name(name.trim()) else {
         errors.push(ConfigError::new(
             KEY,
             Some(name),
-            Problem::Protection,
-            one_of_ours(),
+            ConfigErrorKind::Unsupported,
+            supported_mechanisms_hint(),
         ));
         return None;
     };
-    let place = Place {
-        given,
+    let scope = SaslScope {
+        lookup: provided,
         prefix: String::new(),
         mechanism,
     };
-    login(&place, errors)
+    parse_sasl_credentials(&scope, errors)
 }
 
-fn login(place: &Place<'_>, errors: &mut Vec<ConfigError>) -> Option<LoginSettings> {
-    expect_own_classes(place, errors);
+fn parse_sasl_credentials(
+    scope: &SaslScope<'_>,
+    errors: &mut Vec<ConfigError>,
+) -> Option<SaslClientSettings> {
+    check_builtin_classes(scope, errors);
     let before = errors.len();
-    let jaas = place.jaas(errors);
+    let jaas = scope.jaas(errors);
     if before < errors.len() {
         return None;
     }
-    let with = match place.mechanism {
-        SaslMechanism::OauthBearer => LoginWith::Token(token_source(place, jaas.as_ref(), errors)?),
+    let credentials = match scope.mechanism {
+        SaslMechanism::OauthBearer => {
+            SaslCredentials::Token(parse_token_endpoint(scope, jaas.as_ref(), errors)?)
+        }
         SaslMechanism::Plain | SaslMechanism::Scram(_) => {
-            const BOTH: &str = "username=\"NAME\" password=\"PASSWORD\"";
+            const CREDENTIAL_OPTIONS: &str = "username=\"NAME\" password=\"PASSWORD\"";
             let Some(jaas) = jaas else {
-                errors.push(place.jaas_missing(BOTH));
+                errors.push(scope.jaas_missing(CREDENTIAL_OPTIONS));
                 return None;
             };
             let (Some(user), Some(password)) = (jaas.option("username"), jaas.option("password")) else {
-                let allowed = format!("it must have {BOTH}, with which this end logs in");
-                errors.push(place.wrong(JAAS, Problem::Missing, allowed));
+                let allowed = format!("it must have {CREDENTIAL_OPTIONS}, with which this end logs in");
+                errors.push(scope.error(JAAS, ConfigErrorKind::Missing, allowed));
                 return None;
             };
-            LoginWith::Password {
+            SaslCredentials::Password {
                 user: user.to_owned(),
                 password: Secret::new(password),
             }
         }
     };
-    Some(LoginSettings {
-        mechanism: place.mechanism,
-        with,
+    Some(SaslClientSettings {
+        mechanism: scope.mechanism,
+        credentials,
     })
 }
 
@@ -306,9 +339,9 @@ const CLASSES: [(&str, &[&str]); 6] = [
 
 const PACKAGE: &str = "org.apache.kafka.common.security.";
 
-fn expect_own_classes(place: &Place<'_>, errors: &mut Vec<ConfigError>) {
+fn check_builtin_classes(scope: &SaslScope<'_>, errors: &mut Vec<ConfigError>) {
     for (key, names) in CLASSES {
-        let Some(class) = place.text(key) else { continue };
+        let Some(class) = scope.text(key) else { continue };
         let name = class.strip_prefix(PACKAGE);
         if name.is_some_and(|name| names.contains(&name)) {
             continue;
@@ -324,6 +357,6 @@ fn expect_own_classes(place: &Place<'_>, errors: &mut Vec<ConfigError>) {
                 names[0]
             ),
         };
-        push_once(errors, place.wrong(key, Problem::Protection, allowed));
+        push_once(errors, scope.error(key, ConfigErrorKind::Unsupported, allowed));
     }
 }

@@ -1,6 +1,6 @@
 //! Where a node is watched: `metrics.listener`.
 
-use super::error::{ConfigError, Problem};
+use super::error::{ConfigError, ConfigErrorKind};
 use super::host_port::split_valid_host_port;
 use super::node::NodeConfig;
 
@@ -21,17 +21,22 @@ pub(super) fn metrics_listener(
     config: &NodeConfig,
     errors: &mut Vec<ConfigError>,
 ) -> Option<MetricsListener> {
-    let given = config.text(KEY)?;
-    let read = read(&given);
-    if read.is_none() {
+    let provided = config.text(KEY)?;
+    let parsed = parse_listener(&provided);
+    if parsed.is_none() {
         let allowed = "host:port, such as 127.0.0.1:9404; ports go up to 65535";
-        errors.push(ConfigError::new(KEY, Some(&given), Problem::WrongType, allowed));
+        errors.push(ConfigError::new(
+            KEY,
+            Some(&provided),
+            ConfigErrorKind::WrongType,
+            allowed,
+        ));
     }
-    read
+    parsed
 }
 
-fn read(given: &str) -> Option<MetricsListener> {
-    let (host, port) = split_valid_host_port(given).filter(|(host, _)| !host.is_empty())?;
+fn parse_listener(provided: &str) -> Option<MetricsListener> {
+    let (host, port) = split_valid_host_port(provided).filter(|(host, _)| !host.is_empty())?;
     Some(MetricsListener {
         host: host.to_owned(),
         port,
@@ -68,13 +73,13 @@ mod tests {
 
     #[test]
     fn metrics_are_served_where_the_key_says_and_nowhere_without_it() {
-        let broker = |given| {
-            BrokerSettings::from_config(&config("broker", given))
+        let broker = |provided| {
+            BrokerSettings::from_config(&config("broker", provided))
                 .unwrap()
                 .metrics
         };
-        let controller = |given| {
-            let settings = ControllerSettings::from_config(&config("controller", given));
+        let controller = |provided| {
+            let settings = ControllerSettings::from_config(&config("controller", provided));
             settings.unwrap().metrics
         };
         assert_eq!((broker(None), controller(None)), (None, None));

@@ -39,37 +39,39 @@ mod value;
 mod voters;
 
 pub use broker::{BrokerSettings, ConnectionLimits, ReplicaFetchSettings, ReplicaSelector, TopicDefaults};
-pub use by_address::connections_by_address;
+pub use by_address::parse_per_ip_limits;
 pub use catalogue::{
-    Actors, Catalogue, Key, Scope, State, Update, WITHOUT_EFFECT, catalogue, environment_name,
+    Catalogue, IGNORED_KEY_DOC, Key, KeyState, NodeRoles, Scope, UpdateMode, catalogue, env_var_name,
 };
 pub use cleaner::CleanerSettings;
 pub use client::ClientSettings;
 pub use controller::{ControllerSettings, ElectionTimeout, HistorySettings, SnapshotSettings};
-pub use cordon::cordoned_among;
+pub use cordon::cordoned_indexes;
 pub use decimal::Decimal;
 pub use describe::{
-    Effective, Layer, Layers, Source, Synonym, broker_value, describe_broker, describe_cluster_default,
-    describe_topic, listener_value,
+    ConfigDescription, ConfigLayer, ConfigLayers, ConfigSource, Synonym, broker_value, describe_broker,
+    describe_cluster_default, describe_topic, listener_value,
 };
 pub use dynamic::{is_secret, validate_override};
-pub use error::{ConfigError, Problem, Warning};
+pub use error::{ConfigError, ConfigErrorKind, ConfigWarning};
 pub use group::{
     SubscriptionRefusal, describe_group, describe_subscription, match_patterns, validate_group,
     validate_subscription,
 };
 pub use host_port::{format_host_port, split_host_port};
 pub use initial::{InitialCredential, InitialSecret};
-pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, Endpoint};
+pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, ListenerAddress};
 pub use metrics_listener::MetricsListener;
-pub use node::{NodeConfig, NodeId, Origin, Role};
-pub use overview::overview;
-pub use sasl::{LoginSettings, LoginWith, SaslMechanism, SaslSettings, TokenSettings, TokenSource};
-pub use slips::is_filled_in;
+pub use node::{NodeConfig, NodeId, Role, ValueOrigin};
+pub use overview::render_reference_page;
+pub use sasl::{
+    JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,
+};
+pub use slips::is_env_var_set;
 pub use tls::{ClientAuth, Secret, Store, StoreType, TlsSettings, TlsVersion};
 pub use topic::{TopicConfigRefusal, validate_topic};
 pub use topic_settings::{CleanupPolicy, Compression, TimestampType, TopicSettings};
-pub use valid::{Case, Valid};
+pub use valid::{CaseSensitivity, Validator};
 pub use value::{Value, ValueType};
 pub use voters::{ControllerAddress, Voter};
 

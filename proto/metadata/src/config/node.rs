@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use super::catalogue::{Key, Scope, State, catalogue, environment_name};
-use super::error::{ConfigError, Problem, Warning};
-use super::sasl::{ENABLED, JAAS, SESSION, SaslMechanism};
-use super::slips::{self, is_filled_in};
+use super::catalogue::{Key, KeyState, Scope, catalogue, env_var_name};
+use super::error::{ConfigError, ConfigErrorKind, ConfigWarning};
+use super::sasl::{ENABLED_MECHANISMS, JAAS, MAX_REAUTH_MS, SaslMechanism};
+use super::slips::{self, is_env_var_set};
 use super::value::{Value, ValueType};
 use ids::properties::{UNFINISHED, parse_properties};
 
 /// Where a value was given. A later one wins over an earlier one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Origin {
+pub enum ValueOrigin {
     /// In `server.properties`.
     File,
     /// In a variable `MILLRACE_CONF_…`.
@@ -24,6 +24,7 @@ pub enum Origin {
 
 /// What a node is. The two are programs of their own, so a node is one of them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(alias = "ProcessRole")]
 pub enum Role {
     /// Serves clients and keeps partitions.
     Broker,
@@ -42,24 +43,24 @@ impl fmt::Display for NodeId {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-struct Given {
+struct ProvidedValue {
     text: String,
     value: Value,
-    origin: Origin,
+    origin: ValueOrigin,
 }
 
 /// A listener's name in small letters, the way to log in there if the key is for one alone, and the key.
-type OfListener = (String, Option<SaslMechanism>, &'static str);
+type ListenerKey = (String, Option<SaslMechanism>, &'static str);
 
 /// The checked configuration of one node: who it is, and every key that it was given.
 #[derive(Clone, PartialEq)]
 pub struct NodeConfig {
     role: Role,
     node_id: NodeId,
-    given: BTreeMap<&'static str, Given>,
+    provided: BTreeMap<&'static str, ProvidedValue>,
     /// What was given for one listener, or for one way to log in there.
-    of_listeners: BTreeMap<OfListener, Value>,
-    warnings: Vec<Warning>,
+    listener_overrides: BTreeMap<ListenerKey, Value>,
+    warnings: Vec<ConfigWarning>,
 }
 
 /// Names only: some of the values are secrets.
@@ -68,25 +69,25 @@ impl fmt::Debug for NodeConfig {
         f.debug_struct("NodeConfig")
             .field("role", &self.role)
             .field("node_id", &self.node_id)
-            .field("given", &self.given.keys())
-            .field("of_listeners", &self.of_listeners.keys())
+            .field("given", &self.provided.keys())
+            .field("of_listeners", &self.listener_overrides.keys())
             .finish_non_exhaustive()
     }
 }
 
-const PREFIX: &str = "MILLRACE_CONF_";
+const ENV_PREFIX: &str = "MILLRACE_CONF_";
 
 /// Settings that Kafka hands to plugins by these prefixes; without the plugins they do nothing.
-const OF_PLUGINS: [&str; 2] = ["rsm.config.", "rlmm.config."];
+const PLUGIN_PREFIXES: [&str; 2] = ["rsm.config.", "rlmm.config."];
 
 impl NodeConfig {
     /// A node that was told nothing but who it is: every key has its default.
-    pub const fn bare(role: Role, node_id: NodeId) -> Self {
+    pub const fn with_defaults(role: Role, node_id: NodeId) -> Self {
         Self {
             role,
             node_id,
-            given: BTreeMap::new(),
-            of_listeners: BTreeMap::new(),
+            provided: BTreeMap::new(),
+            listener_overrides: BTreeMap::new(),
             warnings: Vec::new(),
         }
     }
@@ -103,108 +104,129 @@ impl NodeConfig {
         sets: &[(String, String)],
     ) -> Result<Self, Vec<ConfigError>> {
         let mut errors = Vec::new();
-        let mut told: BTreeMap<String, (String, Origin)> = BTreeMap::new();
+        let mut properties: BTreeMap<String, (String, ValueOrigin)> = BTreeMap::new();
         match parse_properties(file_text.unwrap_or_default()) {
-            Ok(pairs) => told.extend(pairs.into_iter().map(|(key, value)| (key, (value, Origin::File)))),
+            Ok(pairs) => properties.extend(
+                pairs
+                    .into_iter()
+                    .map(|(key, value)| (key, (value, ValueOrigin::File))),
+            ),
             Err(error) => {
                 let at = format!("line {}", error.line);
-                errors.push(ConfigError::new(&at, None, Problem::Syntax, UNFINISHED));
+                errors.push(ConfigError::new(&at, None, ConfigErrorKind::Syntax, UNFINISHED));
             }
         }
         for (name, value) in env
             .iter()
-            .filter(|(name, value)| name.starts_with(PREFIX) && is_filled_in(name, value))
+            .filter(|(name, value)| name.starts_with(ENV_PREFIX) && is_env_var_set(name, value))
         {
-            told.insert(key_of_variable(name), (value.clone(), Origin::Environment));
+            properties.insert(env_var_to_key(name), (value.clone(), ValueOrigin::Environment));
         }
-        told.extend(
+        properties.extend(
             sets.iter()
-                .map(|(key, value)| (key.clone(), (value.clone(), Origin::CommandLine))),
+                .map(|(key, value)| (key.clone(), (value.clone(), ValueOrigin::CommandLine))),
         );
 
-        let mut node = Self::bare(Role::Broker, NodeId(0));
-        for (key, (text, origin)) in told {
-            if let Err(error) = node.take(&key, text, origin) {
+        let mut node = Self::with_defaults(Role::Broker, NodeId(0));
+        for (key, (text, origin)) in properties {
+            if let Err(error) = node.set(&key, text, origin) {
                 errors.push(error);
             }
         }
-        node.identify(&mut errors);
+        node.resolve_identity(&mut errors);
         if errors.is_empty() { Ok(node) } else { Err(errors) }
     }
 
-    fn take(&mut self, name: &str, text: String, origin: Origin) -> Result<(), ConfigError> {
+    fn set(&mut self, name: &str, text: String, origin: ValueOrigin) -> Result<(), ConfigError> {
         let Some(key) = catalogue().find(Scope::Node, name) else {
-            return self.take_unlisted(name, &text);
+            return self.set_unlisted(name, &text);
         };
-        let value = key.read(&text)?;
+        let value = key.parse(&text)?;
         match key.state {
-            State::Protection if !promises_nothing(key, &value) => {
-                return Err(refused_protection(key, &text));
+            KeyState::Rejected if !is_safe_value(key, &value) => {
+                return Err(unsupported_error(key, &text));
             }
-            State::WithoutEffect => self.warnings.push(Warning::without_effect(name)),
+            KeyState::Ignored => self.warnings.push(ConfigWarning::ignored(name)),
             // Like Kafka, nodes read it for one way to log in at one listener.
-            State::Served if key.name == JAAS => self.warnings.push(Warning::without_effect(name)),
-            State::Protection | State::Served => {
+            KeyState::Supported if key.name == JAAS => self.warnings.push(ConfigWarning::ignored(name)),
+            KeyState::Rejected | KeyState::Supported => {
                 // Not refused: Java takes it so, and a directory of such a name may hold data.
-                let slip = slips::taken_along(&text).filter(|_| !key.sensitive);
-                self.warnings.extend(slip.map(|_| Warning {
+                let hint = slips::quote_or_comment_hint(&text).filter(|_| !key.sensitive);
+                self.warnings.extend(hint.map(|_| ConfigWarning {
                     key: name.to_owned(),
-                    slip,
+                    hint,
                 }));
             }
         }
-        self.given.insert(key.name, Given { text, value, origin });
+        self.provided
+            .insert(key.name, ProvidedValue { text, value, origin });
         Ok(())
     }
 
     /// Keys that stand in no table: those of one listener, those of plugins, and unknown ones.
-    fn take_unlisted(&mut self, name: &str, text: &str) -> Result<(), ConfigError> {
-        if let Some((listener, inner)) = of_one_listener(name) {
-            let (mechanism, inner) = of_one_mechanism(inner);
+    fn set_unlisted(&mut self, name: &str, text: &str) -> Result<(), ConfigError> {
+        if let Some((listener, inner)) = split_listener_prefix(name) {
+            let (mechanism, inner) = split_mechanism_prefix(inner);
             let key = catalogue().find(Scope::Node, inner);
-            if let Some(key) = key.filter(|key| is_of_listeners(key, mechanism)) {
-                let value = key.read(text).map_err(|error| ConfigError {
+            if let Some(key) = key.filter(|key| is_listener_scoped(key, mechanism)) {
+                let value = key.parse(text).map_err(|error| ConfigError {
                     key: name.to_owned(),
                     ..error
                 })?;
                 if key.name == JAAS && mechanism.is_none() {
-                    self.warnings.push(Warning::without_effect(name));
+                    self.warnings.push(ConfigWarning::ignored(name));
                 }
                 let listener = listener.to_ascii_lowercase();
-                self.of_listeners.insert((listener, mechanism, key.name), value);
+                self.listener_overrides
+                    .insert((listener, mechanism, key.name), value);
                 return Ok(());
             }
-            if let Some(key) = key.filter(|key| key.state == State::Protection) {
-                let allowed = not_given(key.name);
-                return Err(ConfigError::new(name, None, Problem::Protection, allowed));
+            if let Some(key) = key.filter(|key| key.state == KeyState::Rejected) {
+                let allowed = unsupported_hint(key.name);
+                return Err(ConfigError::new(
+                    name,
+                    None,
+                    ConfigErrorKind::Unsupported,
+                    allowed,
+                ));
             }
             if inner.split('.').any(|part| part == "sasl") {
-                return Err(misplaced(name, key));
+                return Err(misplaced_key_error(name, key));
             }
             if key.is_some() {
-                self.warnings.push(Warning::without_effect(name));
+                self.warnings.push(ConfigWarning::ignored(name));
                 return Ok(());
             }
         }
         if name == "delegation.token.master.key" {
-            let allowed = not_given("delegation.token.secret.key");
-            return Err(ConfigError::new(name, None, Problem::Protection, allowed));
+            let allowed = unsupported_hint("delegation.token.secret.key");
+            return Err(ConfigError::new(
+                name,
+                None,
+                ConfigErrorKind::Unsupported,
+                allowed,
+            ));
         }
-        if OF_PLUGINS.iter().any(|prefix| name.starts_with(prefix)) {
-            self.warnings.push(Warning::without_effect(name));
+        if PLUGIN_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
+            self.warnings.push(ConfigWarning::ignored(name));
             return Ok(());
         }
         let allowed = catalogue().nearest(Scope::Node, name).map_or_else(
             || "neither Kafka nor Millrace knows it; `millrace keys` lists the keys".to_owned(),
-            |near| format!("perhaps {near} is meant"),
+            |suggestion| format!("perhaps {suggestion} is meant"),
         );
-        let shown = (!may_be_secret(name)).then_some(text);
-        Err(ConfigError::new(name, shown, Problem::UnknownKey, allowed))
+        let display_value = (!may_be_secret(name)).then_some(text);
+        Err(ConfigError::new(
+            name,
+            display_value,
+            ConfigErrorKind::UnknownKey,
+            allowed,
+        ))
     }
 
     /// Finds out who the node is, from `process.roles`, `node.id` and its older name `broker.id`.
-    fn identify(&mut self, errors: &mut Vec<ConfigError>) {
-        let wrong = |errors: &[ConfigError], key: &str| errors.iter().any(|error| error.key == key);
+    fn resolve_identity(&mut self, errors: &mut Vec<ConfigError>) {
+        let has_error = |errors: &[ConfigError], key: &str| errors.iter().any(|error| error.key == key);
         match self
             .list("process.roles")
             .iter()
@@ -213,11 +235,11 @@ impl NodeConfig {
         {
             ["broker"] => self.role = Role::Broker,
             ["controller"] => self.role = Role::Controller,
-            [] if wrong(errors, "process.roles") => {
+            [] if has_error(errors, "process.roles") => {
                 let about = errors.iter_mut().filter(|error| error.key == "process.roles");
                 for error in about {
-                    let slip = error.value.as_deref().and_then(slips::taken_along);
-                    error.allowed = slips::behind("broker or controller", slip);
+                    let hint = error.value.as_deref().and_then(slips::quote_or_comment_hint);
+                    error.allowed = slips::append_hint("broker or controller", hint);
                 }
             }
             [] => errors.push(ConfigError::missing(
@@ -225,25 +247,28 @@ impl NodeConfig {
                 "broker or controller must be given",
             )),
             _ => {
-                let given = self.given_text("process.roles").unwrap_or_default();
+                let provided = self.raw_value("process.roles").unwrap_or_default();
                 let one =
                     "one role: broker and controller are separate programs and run as separate processes";
-                errors.push(ConfigError::conflict("process.roles", given, one));
+                errors.push(ConfigError::conflict("process.roles", provided, one));
             }
         }
         let id = self.value("node.id").integer();
-        let older = self.value("broker.id").integer().filter(|older| 0 <= *older);
-        match (id, older) {
-            (Some(id), Some(older)) if id != older => {
-                let text = self.given_text("broker.id").unwrap_or_default();
+        let broker_id = self
+            .value("broker.id")
+            .integer()
+            .filter(|broker_id| 0 <= *broker_id);
+        match (id, broker_id) {
+            (Some(id), Some(broker_id)) if id != broker_id => {
+                let text = self.raw_value("broker.id").unwrap_or_default();
                 errors.push(ConfigError::conflict(
                     "broker.id",
                     text,
                     "the same number as node.id, or nothing",
                 ));
             }
-            (Some(id), _) | (None, Some(id)) => self.name_by_both_keys(id),
-            (None, None) if wrong(errors, "node.id") => {}
+            (Some(id), _) | (None, Some(id)) => self.set_node_id(id),
+            (None, None) if has_error(errors, "node.id") => {}
             (None, None) => {
                 errors.push(ConfigError::missing(
                     "node.id",
@@ -254,15 +279,15 @@ impl NodeConfig {
     }
 
     /// As in Kafka, either of the two keys also gives the other, so that a description shows both.
-    fn name_by_both_keys(&mut self, id: i64) {
+    fn set_node_id(&mut self, id: i64) {
         self.node_id = NodeId(i32::try_from(id).expect("the key is of 32 bits"));
         let known = ["node.id", "broker.id"]
             .iter()
-            .find_map(|key| self.given.get(key))
+            .find_map(|key| self.provided.get(key))
             .cloned();
-        if let Some(given) = known {
-            self.given.insert("node.id", given.clone());
-            self.given.insert("broker.id", given);
+        if let Some(provided) = known {
+            self.provided.insert("node.id", provided.clone());
+            self.provided.insert("broker.id", provided);
         }
     }
 
@@ -277,89 +302,94 @@ impl NodeConfig {
     }
 
     /// The keys that were given although they do nothing here, or hardly what is meant, each once.
-    pub fn warnings(&self) -> &[Warning] {
+    pub fn warnings(&self) -> &[ConfigWarning] {
         &self.warnings
     }
 
     /// Every key that was given, by name, with its text as it was given.
-    pub fn given(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        self.given
+    pub fn provided(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        self.provided
             .iter()
-            .map(|(name, given)| (*name, given.text.as_str()))
+            .map(|(name, provided)| (*name, provided.text.as_str()))
     }
 
     /// The text that was given for a key.
-    pub fn given_text(&self, key: &str) -> Option<&str> {
-        self.given.get(key).map(|given| given.text.as_str())
+    pub fn raw_value(&self, key: &str) -> Option<&str> {
+        self.provided.get(key).map(|provided| provided.text.as_str())
     }
 
     /// Where a key was given.
-    pub fn origin(&self, key: &str) -> Option<Origin> {
-        self.given.get(key).map(|given| given.origin)
+    pub fn origin(&self, key: &str) -> Option<ValueOrigin> {
+        self.provided.get(key).map(|provided| provided.origin)
     }
 
     /// The value that was given for a key.
-    pub(super) fn given_value(&self, key: &str) -> Option<&Value> {
-        self.given.get(key).map(|given| &given.value)
+    pub(super) fn provided_value(&self, key: &str) -> Option<&Value> {
+        self.provided.get(key).map(|provided| &provided.value)
     }
 
     /// The value that was given for a key of a listener: for it alone, else for all.
-    pub(super) fn given_for(&self, listener: &str, key: &str) -> Option<Value> {
-        self.given_at(listener, None, key).map(|(_, value)| value)
+    pub(super) fn listener_value(&self, listener: &str, key: &str) -> Option<Value> {
+        self.scoped_value(listener, None, key).map(|(_, value)| value)
     }
 
     /// What holds of a key for one way to log in at a listener, and the whole key by which it was given. The narrowest
     /// counts.
-    pub(super) fn given_at(
+    pub(super) fn scoped_value(
         &self,
         listener: &str,
         mechanism: Option<SaslMechanism>,
         key: &str,
     ) -> Option<(String, Value)> {
-        let listed = catalogue().find(Scope::Node, key)?;
-        let own = |mechanism| {
-            let place = (listener.to_ascii_lowercase(), mechanism, listed.name);
-            let value = self.of_listeners.get(&place)?;
+        let definition = catalogue().find(Scope::Node, key)?;
+        let scoped = |mechanism| {
+            let scope = (listener.to_ascii_lowercase(), mechanism, definition.name);
+            let value = self.listener_overrides.get(&scope)?;
             Some((
-                format!("{}{key}", Self::prefix_at(listener, mechanism)),
+                format!("{}{key}", Self::scoped_prefix(listener, mechanism)),
                 value.clone(),
             ))
         };
-        let narrowest = mechanism.and_then(|_| own(mechanism));
-        let for_all = || Some((key.to_owned(), self.given_value(key)?.clone()));
-        narrowest.or_else(|| own(None)).or_else(for_all)
+        let narrowest = mechanism.and_then(|_| scoped(mechanism));
+        let for_all = || Some((key.to_owned(), self.provided_value(key)?.clone()));
+        narrowest.or_else(|| scoped(None)).or_else(for_all)
     }
 
     /// What stands before a key that holds for one way to log in at a listener, or for all of that listener.
-    pub(super) fn prefix_at(listener: &str, mechanism: Option<SaslMechanism>) -> String {
+    pub(super) fn scoped_prefix(listener: &str, mechanism: Option<SaslMechanism>) -> String {
         let mechanism = mechanism.map(|mechanism| format!("{}.", mechanism.name()));
         let narrowed = format!("{listener}.{}", mechanism.unwrap_or_default());
-        format!("{OF_ONE_LISTENER}{}", narrowed.to_ascii_lowercase())
+        format!("{LISTENER_PREFIX}{}", narrowed.to_ascii_lowercase())
     }
 
     /// The value that was given for a key of a listener alone.
-    pub(super) fn given_alone(&self, listener: &str, key: &str) -> Option<&Value> {
-        let listed = catalogue().find(Scope::Node, key)?;
-        self.of_listeners
-            .get(&(listener.to_ascii_lowercase(), None, listed.name))
+    pub(super) fn listener_override(&self, listener: &str, key: &str) -> Option<&Value> {
+        let definition = catalogue().find(Scope::Node, key)?;
+        self.listener_overrides
+            .get(&(listener.to_ascii_lowercase(), None, definition.name))
     }
 
     /// What stands before the keys of a listener: nothing where it has none of its own.
-    pub(super) fn prefix_of(&self, listener: &str) -> String {
+    pub(super) fn listener_prefix(&self, listener: &str) -> String {
         let named = listener.to_ascii_lowercase();
-        match self.of_listeners.keys().any(|(own, _, _)| *own == named) {
-            true => Self::prefix_at(listener, None),
+        match self
+            .listener_overrides
+            .keys()
+            .any(|(scoped, _, _)| *scoped == named)
+        {
+            true => Self::scoped_prefix(listener, None),
             false => String::new(),
         }
     }
 
     /// The value of a key, or its default. Asking for a key that is not in the catalogue is a bug.
     pub fn value(&self, key: &str) -> Value {
-        let listed = catalogue().find(Scope::Node, key);
-        let listed = listed.unwrap_or_else(|| panic!("only keys of the catalogue are asked for: {key}"));
-        self.given_value(key)
+        let definition = catalogue().find(Scope::Node, key);
+        let definition =
+            definition.unwrap_or_else(|| panic!("only keys of the catalogue are asked for: {key}"));
+        self.provided_value(key)
             .cloned()
-            .unwrap_or_else(|| listed.default_value())
+            .unwrap_or_else(|| definition.default_value())
     }
 
     /// The whole number of a key. Asking for a key of another type, or without a default, is a bug.
@@ -370,9 +400,9 @@ impl NodeConfig {
     }
 
     /// Whether a key is true. Asking for a key of another type is a bug.
-    pub fn truth(&self, key: &str) -> bool {
+    pub fn boolean(&self, key: &str) -> bool {
         match self.value(key) {
-            Value::Boolean(truth) => truth,
+            Value::Boolean(flag) => flag,
             other => panic!("the key is true or false: {key} is {other:?}"),
         }
     }
@@ -396,111 +426,111 @@ impl NodeConfig {
     }
 }
 
-pub(super) const OF_ONE_LISTENER: &str = "listener.name.";
+pub(super) const LISTENER_PREFIX: &str = "listener.name.";
 
 /// The listener's name and the key, of a key that holds for one listener.
-pub(super) fn of_one_listener(name: &str) -> Option<(&str, &str)> {
-    name.strip_prefix(OF_ONE_LISTENER)?.split_once('.')
+pub(super) fn split_listener_prefix(name: &str) -> Option<(&str, &str)> {
+    name.strip_prefix(LISTENER_PREFIX)?.split_once('.')
 }
 
 /// The way to log in that a key of a listener is for, if it is for one alone, and the key.
-pub(super) fn of_one_mechanism(inner: &str) -> (Option<SaslMechanism>, &str) {
+pub(super) fn split_mechanism_prefix(inner: &str) -> (Option<SaslMechanism>, &str) {
     let split = inner.split_once('.').and_then(|(first, key)| {
-        let mechanism = SaslMechanism::named(&first.to_ascii_uppercase())?;
+        let mechanism = SaslMechanism::from_name(&first.to_ascii_uppercase())?;
         Some((Some(mechanism), key))
     });
     split.unwrap_or((None, inner))
 }
 
 /// Whether a key can be given for one listener alone, or for one way to log in there.
-pub(super) fn is_of_listeners(key: &Key, mechanism: Option<SaslMechanism>) -> bool {
-    const OF_ALL_MECHANISMS: [&str; 2] = [ENABLED, "sasl.server.max.receive.size"];
-    let is_about_logins =
-        key.name == SESSION || key.name.starts_with("sasl.") && !key.name.starts_with("sasl.mechanism.");
-    key.state == State::Served
+pub(super) fn is_listener_scoped(key: &Key, mechanism: Option<SaslMechanism>) -> bool {
+    const LISTENER_WIDE_KEYS: [&str; 2] = [ENABLED_MECHANISMS, "sasl.server.max.receive.size"];
+    let is_sasl_key = key.name == MAX_REAUTH_MS
+        || key.name.starts_with("sasl.") && !key.name.starts_with("sasl.mechanism.");
+    key.state == KeyState::Supported
         && match mechanism {
-            Some(_) => is_about_logins && !OF_ALL_MECHANISMS.contains(&key.name),
+            Some(_) => is_sasl_key && !LISTENER_WIDE_KEYS.contains(&key.name),
             None => {
                 let may_differ = key.name.starts_with("ssl.") || key.name == "max.connection.creation.rate";
-                is_about_logins || may_differ
+                is_sasl_key || may_differ
             }
         }
 }
 
 /// A key about logins that a listener cannot have of its own, or that nobody knows.
-fn misplaced(name: &str, key: Option<&Key>) -> ConfigError {
+fn misplaced_key_error(name: &str, key: Option<&Key>) -> ConfigError {
     let (problem, allowed) = match key {
         Some(key) => (
-            Problem::Conflict,
+            ConfigErrorKind::Conflict,
             format!("it is not for one place alone: give it as {}", key.name),
         ),
-        None if name.contains(".gssapi.") => (Problem::Protection, WITHOUT_KERBEROS.to_owned()),
+        None if name.contains(".gssapi.") => (ConfigErrorKind::Unsupported, KERBEROS_UNSUPPORTED.to_owned()),
         None => (
-            Problem::UnknownKey,
-            format!("keys about logins are given as {OF_ONE_LISTENER}NAME.MECHANISM.{JAAS}"),
+            ConfigErrorKind::UnknownKey,
+            format!("keys about logins are given as {LISTENER_PREFIX}NAME.MECHANISM.{JAAS}"),
         ),
     };
     ConfigError::new(name, None, problem, allowed)
 }
 
 /// The key that a variable of the environment gives. One for a single listener is told by how it ends.
-fn key_of_variable(variable: &str) -> String {
+fn env_var_to_key(variable: &str) -> String {
     let named = |name: &str| {
         let mut keys = catalogue().keys(Scope::Node);
-        keys.find(|key| environment_name(key.name) == name)
+        keys.find(|key| env_var_name(key.name) == name)
             .map(|key| key.name)
     };
     if let Some(key) = named(variable) {
         return key.to_owned();
     }
-    let of_listener = variable.strip_prefix(&environment_name(OF_ONE_LISTENER));
-    let split = of_listener.and_then(|rest| {
+    let listener_key = variable.strip_prefix(&env_var_name(LISTENER_PREFIX));
+    let split = listener_key.and_then(|rest| {
         let ends = rest.match_indices('_').map(|(at, _)| at);
-        ends.filter_map(|at| Some((&rest[..at], named(&format!("{PREFIX}{}", &rest[at + 1..]))?)))
+        ends.filter_map(|at| Some((&rest[..at], named(&format!("{ENV_PREFIX}{}", &rest[at + 1..]))?)))
             .next()
     });
     match split {
-        Some((place, key)) => format!("{OF_ONE_LISTENER}{}.{key}", place_of_variable(place, key)),
+        Some((scope, key)) => format!("{LISTENER_PREFIX}{}.{key}", env_var_scope(scope, key)),
         None => variable.to_owned(),
     }
 }
 
 /// The listener of a variable, and the way to log in there if the variable is for one alone.
-fn place_of_variable(place: &str, key: &str) -> String {
-    let is_of_logins = |mechanism: &SaslMechanism| {
+fn env_var_scope(scope: &str, key: &str) -> String {
+    let is_sasl_key = |mechanism: &SaslMechanism| {
         let key = catalogue().find(Scope::Node, key);
-        key.is_some_and(|key| is_of_listeners(key, Some(*mechanism)))
+        key.is_some_and(|key| is_listener_scoped(key, Some(*mechanism)))
     };
     let ends_with = |mechanism: SaslMechanism| {
-        let listener = place.strip_suffix(&mechanism.name().replace('-', "_"))?;
+        let listener = scope.strip_suffix(&mechanism.name().replace('-', "_"))?;
         let listener = listener
             .strip_suffix('_')
             .filter(|listener| !listener.is_empty())?;
         Some(format!("{listener}.{}", mechanism.name()))
     };
-    let mut spoken = SaslMechanism::ALL.into_iter().filter(is_of_logins);
-    let narrowed = spoken.find_map(ends_with);
-    narrowed.unwrap_or_else(|| place.to_owned()).to_ascii_lowercase()
+    let mut supported = SaslMechanism::ALL.into_iter().filter(is_sasl_key);
+    let narrowed = supported.find_map(ends_with);
+    narrowed.unwrap_or_else(|| scope.to_owned()).to_ascii_lowercase()
 }
 
 /// Whether what was given for an unknown key must not be shown: it may be a secret under a misspelt name.
 fn may_be_secret(name: &str) -> bool {
     const WORDS: [&str; 7] = ["pas", "secret", "jaas", "token", "credential", "ssl", "sasl"];
-    let near = catalogue().nearest(Scope::Node, name);
-    let is_near_one = near.and_then(|near| catalogue().find(Scope::Node, near));
+    let suggestion = catalogue().nearest(Scope::Node, name);
+    let nearest_key = suggestion.and_then(|suggestion| catalogue().find(Scope::Node, suggestion));
     let name = name.to_ascii_lowercase();
-    is_near_one.is_some_and(|key| key.sensitive) || WORDS.iter().any(|word| name.contains(word))
+    nearest_key.is_some_and(|key| key.sensitive) || WORDS.iter().any(|word| name.contains(word))
 }
 
-const WITHOUT_KERBEROS: &str = "GSSAPI (Kerberos) is not spoken; take it out, and let users log in by SCRAM-SHA-512, OAUTHBEARER or PLAIN";
+const KERBEROS_UNSUPPORTED: &str = "GSSAPI (Kerberos) is not spoken; take it out, and let users log in by SCRAM-SHA-512, OAUTHBEARER or PLAIN";
 
 /// Why a protection is refused, and what to do instead.
-fn not_given(key: &str) -> &'static str {
+fn unsupported_hint(key: &str) -> &'static str {
     match key {
         "delegation.token.secret.key" => {
             "delegation tokens are not given; take it out, and let each client log in as a user of its own, by SCRAM"
         }
-        _ if key.starts_with("sasl.kerberos.") => WITHOUT_KERBEROS,
+        _ if key.starts_with("sasl.kerberos.") => KERBEROS_UNSUPPORTED,
         _ if key.starts_with("sasl.oauthbearer.assertion.") => {
             "tokens are not asked for with an assertion; take it out, and give sasl.oauthbearer.client.credentials.client.id"
         }
@@ -509,31 +539,34 @@ fn not_given(key: &str) -> &'static str {
 }
 
 /// Whether a protection is given at the value at which it promises nothing.
-pub(super) fn promises_nothing(key: &Key, value: &Value) -> bool {
-    key.harmless.and_then(|text| key.value_type.parse(text)).as_ref() == Some(value)
+pub(super) fn is_safe_value(key: &Key, value: &Value) -> bool {
+    key.safe_value
+        .and_then(|text| key.value_type.parse(text))
+        .as_ref()
+        == Some(value)
 }
 
-pub(super) fn refused_protection(key: &Key, text: &str) -> ConfigError {
-    let but = |text: &str| {
+pub(super) fn unsupported_error(key: &Key, text: &str) -> ConfigError {
+    let or_empty = |text: &str| {
         if text.is_empty() {
             "empty".to_owned()
         } else {
             text.to_owned()
         }
     };
-    let allowed = key.harmless.map_or_else(
-        || not_given(key.name).to_owned(),
-        |harmless| {
+    let allowed = key.safe_value.map_or_else(
+        || unsupported_hint(key.name).to_owned(),
+        |safe_value| {
             format!(
                 "it promises something that Millrace does not give yet; only {} is allowed",
-                but(harmless)
+                or_empty(safe_value)
             )
         },
     );
-    let shown = if key.value_type == ValueType::Password {
+    let display_value = if key.value_type == ValueType::Password {
         ""
     } else {
         text
     };
-    key.refused(shown, Problem::Protection, allowed)
+    key.error(display_value, ConfigErrorKind::Unsupported, allowed)
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::catalogue::{Key, Scope, State, catalogue};
+use super::catalogue::{Key, KeyState, Scope, catalogue};
 use super::value::Value;
 
 const HEAD: &str = "# Configuration keys
@@ -27,89 +27,93 @@ The role says which nodes act on a key; given to the others, it does nothing.
 ";
 
 /// The page, in Markdown.
-pub fn overview() -> String {
+pub fn render_reference_page() -> String {
     let mut page = HEAD.to_owned();
-    for (scope, whose) in [(Scope::Node, "nodes"), (Scope::Topic, "topics")] {
+    for (scope, scope_name) in [(Scope::Node, "nodes"), (Scope::Topic, "topics")] {
         let keys: Vec<&Key> = catalogue().keys(scope).collect();
-        served(&mut page, whose, &keys);
-        protections(&mut page, whose, &keys);
-        without_effect(&mut page, whose, &keys);
+        write_supported(&mut page, scope_name, &keys);
+        write_rejected(&mut page, scope_name, &keys);
+        write_ignored(&mut page, scope_name, &keys);
     }
-    for (scope, whose) in [
+    for (scope, scope_name) in [
         (Scope::Group, "groups"),
         (Scope::ClientMetrics, "subscriptions of client metrics"),
     ] {
-        without_effect(&mut page, whose, &catalogue().keys(scope).collect::<Vec<_>>());
+        write_ignored(
+            &mut page,
+            scope_name,
+            &catalogue().keys(scope).collect::<Vec<_>>(),
+        );
     }
     page
 }
 
-fn served(page: &mut String, whose: &str, keys: &[&Key]) {
-    let rows = keys.iter().filter(|key| key.state == State::Served);
+fn write_supported(page: &mut String, scope_name: &str, keys: &[&Key]) {
+    let rows = keys.iter().filter(|key| key.state == KeyState::Supported);
     // A topic belongs to no node.
-    let (role, rule) = match whose {
+    let (role, separator) = match scope_name {
         "nodes" => (" role |", " --- |"),
         _ => ("", ""),
     };
-    line(
+    write_line(
         page,
         &format!(
-            "\n## Served, of {whose}\n\n| key |{role} default | allowed | what it is for |\n| --- |{rule} --- | --- | --- |"
+            "\n## Served, of {scope_name}\n\n| key |{role} default | allowed | what it is for |\n| --- |{separator} --- | --- | --- |"
         ),
     );
     for key in rows {
         let default = match &key.default {
             None => "must be given".to_owned(),
-            Some(Value::Absent) => "none".to_owned(),
-            Some(value) => shown(value),
+            Some(Value::Null) => "none".to_owned(),
+            Some(value) => format_value(value),
         };
-        let allowed = key.valid.sentence(key.value_type);
+        let allowed = key.validator.describe(key.value_type);
         let role = key
-            .actors
-            .map_or_else(String::new, |actors| format!(" {} |", actors.word()));
-        line(
+            .roles
+            .map_or_else(String::new, |roles| format!(" {} |", roles.name()));
+        write_line(
             page,
             &format!(
                 "| `{}` |{role} {default} | {allowed} | {} |",
-                key.name, key.purpose
+                key.name, key.description
             ),
         );
     }
 }
 
-fn protections(page: &mut String, whose: &str, keys: &[&Key]) {
-    let rows = keys.iter().filter(|key| key.state == State::Protection);
-    line(
+fn write_rejected(page: &mut String, scope_name: &str, keys: &[&Key]) {
+    let rows = keys.iter().filter(|key| key.state == KeyState::Rejected);
+    write_line(
         page,
         &format!(
-            "\n## Refused, of {whose}: what they promise is not given yet\n\n| key | allowed only as |\n| --- | --- |"
+            "\n## Refused, of {scope_name}: what they promise is not given yet\n\n| key | allowed only as |\n| --- | --- |"
         ),
     );
     for key in rows {
-        let allowed = match key.harmless {
+        let allowed = match key.safe_value {
             None => "not at all".to_owned(),
             Some("") => "empty".to_owned(),
             Some(text) => format!("`{text}`"),
         };
-        line(page, &format!("| `{}` | {allowed} |", key.name));
+        write_line(page, &format!("| `{}` | {allowed} |", key.name));
     }
 }
 
-fn without_effect(page: &mut String, whose: &str, keys: &[&Key]) {
+fn write_ignored(page: &mut String, scope_name: &str, keys: &[&Key]) {
     let rows = keys
         .iter()
-        .filter(|key| key.state == State::WithoutEffect && !key.internal);
-    line(
+        .filter(|key| key.state == KeyState::Ignored && !key.internal);
+    write_line(
         page,
-        &format!("\n## Accepted without effect, of {whose}\n\n| key | Kafka's default |\n| --- | --- |"),
+        &format!("\n## Accepted without effect, of {scope_name}\n\n| key | Kafka's default |\n| --- | --- |"),
     );
     for key in rows {
-        let default = key.default.as_ref().map_or_else(String::new, shown);
-        line(page, &format!("| `{}` | {default} |", key.name));
+        let default = key.default.as_ref().map_or_else(String::new, format_value);
+        write_line(page, &format!("| `{}` | {default} |", key.name));
     }
 }
 
-fn shown(value: &Value) -> String {
+fn format_value(value: &Value) -> String {
     match value.text() {
         None => "none".to_owned(),
         Some(text) if text.is_empty() => "empty".to_owned(),
@@ -117,6 +121,6 @@ fn shown(value: &Value) -> String {
     }
 }
 
-fn line(page: &mut String, text: &str) {
+fn write_line(page: &mut String, text: &str) {
     writeln!(page, "{text}").expect("writing to a string cannot fail");
 }

@@ -1,45 +1,45 @@
 //! One way to log in at one place, as the configuration has it: a listener, what a node dials, or a client.
 
-use super::error::{ConfigError, Problem};
-use super::jaas::Jaas;
+use super::error::{ConfigError, ConfigErrorKind};
+use super::jaas::JaasConfig;
 use super::sasl::{JAAS, SaslMechanism};
 use super::value::Value;
 
 /// What is said of one way to log in, at the place where it holds.
-pub(super) struct Place<'a> {
+pub(super) struct SaslScope<'a> {
     /// The value that holds for a key there, and the whole key by which it was given.
-    pub given: &'a dyn Fn(&str) -> Option<(String, Value)>,
+    pub lookup: &'a dyn Fn(&str) -> Option<(String, Value)>,
     /// What stands before a key that holds there alone.
     pub prefix: String,
     /// Which way.
     pub mechanism: SaslMechanism,
 }
 
-impl Place<'_> {
+impl SaslScope<'_> {
     /// The text that was given for a key.
     pub fn text(&self, key: &str) -> Option<String> {
-        let (_, value) = (self.given)(key)?;
+        let (_, value) = (self.lookup)(key)?;
         value.text().filter(|text| !text.is_empty())
     }
 
     /// An error about a key, by the name under which it was given.
-    pub fn wrong(&self, key: &str, problem: Problem, allowed: impl Into<String>) -> ConfigError {
-        let name = (self.given)(key).map_or_else(|| key.to_owned(), |(name, _)| name);
+    pub fn error(&self, key: &str, problem: ConfigErrorKind, allowed: impl Into<String>) -> ConfigError {
+        let name = (self.lookup)(key).map_or_else(|| key.to_owned(), |(name, _)| name);
         ConfigError::new(&name, None, problem, allowed)
     }
 
     /// The text of `sasl.jaas.config`, which holds for nothing but the place itself.
-    pub fn jaas(&self, errors: &mut Vec<ConfigError>) -> Option<Jaas> {
-        let (name, value) = (self.given)(JAAS)?;
-        let is_own = name.starts_with(&self.prefix);
-        let text = value.text().filter(|text| is_own && !text.is_empty())?;
-        let refused = |problem, allowed| ConfigError::new(&name, None, problem, allowed);
-        let module = module_of(self.mechanism);
-        match Jaas::read(&text) {
-            Err(error) => errors.push(refused(Problem::Syntax, error)),
+    pub fn jaas(&self, errors: &mut Vec<ConfigError>) -> Option<JaasConfig> {
+        let (name, value) = (self.lookup)(JAAS)?;
+        let is_scoped = name.starts_with(&self.prefix);
+        let text = value.text().filter(|text| is_scoped && !text.is_empty())?;
+        let reject = |problem, allowed| ConfigError::new(&name, None, problem, allowed);
+        let module = login_module(self.mechanism);
+        match JaasConfig::parse(&text) {
+            Err(error) => errors.push(reject(ConfigErrorKind::Syntax, error)),
             Ok(jaas) if jaas.module != module => {
                 let allowed = format!("the login module of {} is {module}", self.mechanism.name());
-                errors.push(refused(Problem::OutOfRange, allowed));
+                errors.push(reject(ConfigErrorKind::OutOfRange, allowed));
             }
             Ok(jaas)
                 if jaas
@@ -47,7 +47,7 @@ impl Place<'_> {
                     .is_some_and(|text| text.eq_ignore_ascii_case("true")) =>
             {
                 let allowed = "tokenauth is for delegation tokens, which are not given: log in as a user";
-                errors.push(refused(Problem::Protection, allowed.to_owned()));
+                errors.push(reject(ConfigErrorKind::Unsupported, allowed.to_owned()));
             }
             Ok(jaas) => return Some(jaas),
         }
@@ -56,12 +56,12 @@ impl Place<'_> {
 
     /// An error that shows how the text would look.
     pub fn jaas_missing(&self, options: &str) -> ConfigError {
-        let line = format!("{} required {options};", module_of(self.mechanism));
+        let line = format!("{} required {options};", login_module(self.mechanism));
         ConfigError::missing(&format!("{}{JAAS}", self.prefix), format!("such as: {line}"))
     }
 }
 
-const fn module_of(mechanism: SaslMechanism) -> &'static str {
+const fn login_module(mechanism: SaslMechanism) -> &'static str {
     match mechanism {
         SaslMechanism::Plain => "org.apache.kafka.common.security.plain.PlainLoginModule",
         SaslMechanism::Scram(_) => "org.apache.kafka.common.security.scram.ScramLoginModule",

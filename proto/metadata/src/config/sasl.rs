@@ -7,11 +7,11 @@ use super::tls::{Secret, TlsSettings};
 use crate::access::ScramMechanism;
 
 /// The mechanisms of a listener.
-pub(super) const ENABLED: &str = "sasl.enabled.mechanisms";
+pub(super) const ENABLED_MECHANISMS: &str = "sasl.enabled.mechanisms";
 /// Passwords and more, for one mechanism.
 pub(super) const JAAS: &str = "sasl.jaas.config";
 /// How long a login lasts.
-pub(super) const SESSION: &str = "connections.max.reauth.ms";
+pub(super) const MAX_REAUTH_MS: &str = "connections.max.reauth.ms";
 
 /// A way to log in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,14 +43,14 @@ impl SaslMechanism {
     }
 
     /// The mechanism of this name, if it is spoken.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|mechanism| mechanism.name() == name)
     }
 }
 
 /// How callers log in at a listener.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SaslSettings {
+pub struct SaslServerSettings {
     /// What stands before the keys of this listener, for whoever says what is wrong.
     pub prefix: String,
     /// `sasl.enabled.mechanisms`, in the order given; never empty.
@@ -58,20 +58,20 @@ pub struct SaslSettings {
     /// The passwords of PLAIN: `user_NAME` of its `sasl.jaas.config`.
     pub plain_users: BTreeMap<String, Secret>,
     /// How tokens are checked; given where OAUTHBEARER is among the mechanisms.
-    pub tokens: Option<TokenSettings>,
+    pub oauth: Option<JwtSettings>,
     /// `connections.max.reauth.ms` of each mechanism that has it: so long a login lasts.
-    pub sessions: BTreeMap<SaslMechanism, Duration>,
+    pub session_lifetimes: BTreeMap<SaslMechanism, Duration>,
     /// `sasl.server.max.receive.size`.
-    pub token_bytes_max: u32,
+    pub receive_bytes_max: u32,
     /// `connection.failed.authentication.delay.ms`: so late a failed login is answered.
     pub failure_delay: Duration,
 }
 
 /// How tokens are checked: `sasl.oauthbearer.*`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TokenSettings {
+pub struct JwtSettings {
     /// `…jwks.endpoint.url`: the keys of whoever signs them, as `https:`, `http:` or `file:`.
-    pub keys_url: String,
+    pub jwks_url: String,
     /// Whom an `https:` address must be.
     pub tls: Option<TlsSettings>,
     /// `…expected.audience`; empty where any is allowed.
@@ -94,17 +94,17 @@ pub struct TokenSettings {
 
 /// How somebody logs in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LoginSettings {
+pub struct SaslClientSettings {
     /// By which mechanism.
     pub mechanism: SaslMechanism,
     /// With what.
-    pub with: LoginWith,
+    pub credentials: SaslCredentials,
 }
 
 /// What somebody logs in with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[allow(clippy::large_enum_variant, reason = "a node has one or two of them")]
-pub enum LoginWith {
+pub enum SaslCredentials {
     /// `username` and `password` of a `sasl.jaas.config`.
     Password {
         /// Who he is.
@@ -113,18 +113,18 @@ pub enum LoginWith {
         password: Secret,
     },
     /// A token from `sasl.oauthbearer.token.endpoint.url`.
-    Token(TokenSource),
+    Token(TokenEndpoint),
 }
 
 /// Where tokens come from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TokenSource {
+pub struct TokenEndpoint {
     /// `file:`, `https:` or `http:`.
     pub url: String,
     /// Whom an `https:` address must be.
     pub tls: Option<TlsSettings>,
     /// The id and the secret with which a token is asked for; a file needs none.
-    pub client: Option<(String, Secret)>,
+    pub client_credentials: Option<(String, Secret)>,
     /// What the token is to be good for.
     pub scope: Option<String>,
 }

@@ -6,11 +6,12 @@ use std::fmt;
 use std::path::PathBuf;
 
 use super::catalogue::{Scope, catalogue};
-use super::error::{ConfigError, Problem};
+use super::error::{ConfigError, ConfigErrorKind};
 use super::value::Value;
 
 /// A text that is never shown.
 #[derive(Clone, PartialEq, Eq)]
+#[doc(alias = "Password")]
 pub struct Secret(String);
 
 impl Secret {
@@ -61,6 +62,7 @@ pub enum Store {
 
 /// What a listener asks of clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(alias = "SslClientAuth")]
 pub enum ClientAuth {
     /// No certificate.
     None,
@@ -81,6 +83,7 @@ pub enum TlsVersion {
 
 /// `ssl.*` as it holds for one listener, or for a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(alias = "SslConfigs")]
 pub struct TlsSettings {
     /// What stands before the keys that gave it, for messages: `listener.name.external.`, or nothing.
     pub prefix: String,
@@ -97,13 +100,13 @@ pub struct TlsSettings {
     /// The suites that are allowed, by Java's names; empty is every good one.
     pub cipher_suites: Vec<String>,
     /// Whether the name or address dialled must stand in the certificate of the other end.
-    pub checks_host_name: bool,
+    pub verify_hostname: bool,
     /// How the subject of a certificate becomes the name of a user.
     pub principal_mapping_rules: String,
     /// Whether a replaced certificate may have another subject.
-    pub allows_other_subject: bool,
+    pub allow_dn_changes: bool,
     /// Whether a replaced certificate may lack names that the one before had.
-    pub allows_other_names: bool,
+    pub allow_san_changes: bool,
 }
 
 const KEY_LOCATION: &str = "ssl.keystore.location";
@@ -114,17 +117,17 @@ const TRUST_LOCATION: &str = "ssl.truststore.location";
 const TRUST_TYPE: &str = "ssl.truststore.type";
 const TRUST_TEXT: &str = "ssl.truststore.certificates";
 const VERSIONS: &str = "ssl.enabled.protocols";
-const NAME_CHECK: &str = "ssl.endpoint.identification.algorithm";
+const ENDPOINT_IDENTIFICATION: &str = "ssl.endpoint.identification.algorithm";
 
 /// Reads `ssl.*` for one end of connections. `given` has what is said of a key there, in the place that counts.
-pub(super) struct Reading<'a> {
+pub(super) struct TlsConfigReader<'a> {
     /// What stands before each key in messages.
     pub prefix: String,
     /// The value that was given for a key, if one was.
-    pub given: &'a dyn Fn(&str) -> Option<Value>,
+    pub lookup: &'a dyn Fn(&str) -> Option<Value>,
 }
 
-impl Reading<'_> {
+impl TlsConfigReader<'_> {
     /// The settings, and errors for what cannot be meant.
     pub fn settings(&self, errors: &mut Vec<ConfigError>) -> TlsSettings {
         let client_auth = match self.text("ssl.client.auth").as_deref() {
@@ -143,12 +146,12 @@ impl Reading<'_> {
                 Value::List(names) => names,
                 _ => Vec::new(),
             },
-            checks_host_name: self.checks_host_name(errors),
+            verify_hostname: self.verify_hostname(errors),
             principal_mapping_rules: self
                 .text("ssl.principal.mapping.rules")
                 .unwrap_or_else(|| "DEFAULT".to_owned()),
-            allows_other_subject: self.value("ssl.allow.dn.changes") == Value::Boolean(true),
-            allows_other_names: self.value("ssl.allow.san.changes") == Value::Boolean(true),
+            allow_dn_changes: self.value("ssl.allow.dn.changes") == Value::Boolean(true),
+            allow_san_changes: self.value("ssl.allow.san.changes") == Value::Boolean(true),
         }
     }
 
@@ -157,7 +160,7 @@ impl Reading<'_> {
             let key = catalogue().find(Scope::Node, key);
             key.expect("only keys of the catalogue are read").default_value()
         };
-        (self.given)(key).unwrap_or_else(default)
+        (self.lookup)(key).unwrap_or_else(default)
     }
 
     fn text(&self, key: &str) -> Option<String> {
@@ -168,9 +171,9 @@ impl Reading<'_> {
         self.text(key).map(Secret)
     }
 
-    fn wrong(&self, errors: &mut Vec<ConfigError>, key: &str, value: Option<&str>, allowed: &str) {
+    fn push_error(&self, errors: &mut Vec<ConfigError>, key: &str, value: Option<&str>, allowed: &str) {
         let key = format!("{}{key}", self.prefix);
-        errors.push(ConfigError::new(&key, value, Problem::Conflict, allowed));
+        errors.push(ConfigError::new(&key, value, ConfigErrorKind::Conflict, allowed));
     }
 
     fn key_store(&self, errors: &mut Vec<ConfigError>) -> Option<Store> {
@@ -179,7 +182,7 @@ impl Reading<'_> {
             (Some(key), Some(chain)) => Some(Store::Inline(Secret(format!("{key}\n{chain}")))),
             (None, None) => None,
             (Some(_), None) => {
-                self.wrong(
+                self.push_error(
                     errors,
                     CHAIN_TEXT,
                     None,
@@ -188,7 +191,7 @@ impl Reading<'_> {
                 None
             }
             (None, Some(_)) => {
-                self.wrong(
+                self.push_error(
                     errors,
                     KEY_TEXT,
                     None,
@@ -197,17 +200,17 @@ impl Reading<'_> {
                 None
             }
         };
-        self.one_of(file, inline, [KEY_TYPE, KEY_LOCATION], errors)
+        self.file_or_inline(file, inline, [KEY_TYPE, KEY_LOCATION], errors)
     }
 
     fn trust_store(&self, errors: &mut Vec<ConfigError>) -> Option<Store> {
         let file = self.file(TRUST_LOCATION, TRUST_TYPE, "ssl.truststore.password", errors);
         let inline = self.secret(TRUST_TEXT).map(Store::Inline);
-        self.one_of(file, inline, [TRUST_TYPE, TRUST_LOCATION], errors)
+        self.file_or_inline(file, inline, [TRUST_TYPE, TRUST_LOCATION], errors)
     }
 
     /// A store is in a file or in the configuration, and there it is PEM.
-    fn one_of(
+    fn file_or_inline(
         &self,
         file: Option<Store>,
         inline: Option<Store>,
@@ -216,14 +219,14 @@ impl Reading<'_> {
     ) -> Option<Store> {
         let Some(inline) = inline else { return file };
         if self.store_type(kind, errors) != StoreType::Pem {
-            let given = self.text(kind);
+            let provided = self.text(kind);
             let allowed = "PEM, since the store is written in the configuration";
-            self.wrong(errors, kind, given.as_deref(), allowed);
+            self.push_error(errors, kind, provided.as_deref(), allowed);
         }
         if file.is_some() {
-            let given = self.text(location);
+            let provided = self.text(location);
             let allowed = "either this, or the store in the configuration";
-            self.wrong(errors, location, given.as_deref(), allowed);
+            self.push_error(errors, location, provided.as_deref(), allowed);
         }
         Some(inline)
     }
@@ -244,15 +247,15 @@ impl Reading<'_> {
     }
 
     fn store_type(&self, key: &str, errors: &mut Vec<ConfigError>) -> StoreType {
-        let given = self.text(key).unwrap_or_default();
-        match given.to_ascii_uppercase().as_str() {
+        let provided = self.text(key).unwrap_or_default();
+        match provided.to_ascii_uppercase().as_str() {
             "JKS" => StoreType::Jks,
             "PKCS12" => StoreType::Pkcs12,
             "PEM" => StoreType::Pem,
             _ => {
-                let is_told = errors.iter().any(|error| error.key.ends_with(key));
-                if !is_told {
-                    self.wrong(errors, key, Some(&given), "PEM, PKCS12 or JKS");
+                let is_reported = errors.iter().any(|error| error.key.ends_with(key));
+                if !is_reported {
+                    self.push_error(errors, key, Some(&provided), "PEM, PKCS12 or JKS");
                 }
                 StoreType::Pem
             }
@@ -261,7 +264,7 @@ impl Reading<'_> {
 
     /// Java no longer speaks versions before 1.2 either, though they may be named.
     fn versions(&self, errors: &mut Vec<ConfigError>) -> Vec<TlsVersion> {
-        let Value::List(given) = self.value(VERSIONS) else {
+        let Value::List(provided) = self.value(VERSIONS) else {
             return vec![TlsVersion::V1_2, TlsVersion::V1_3];
         };
         let known = |name: &String| match name.as_str() {
@@ -269,21 +272,26 @@ impl Reading<'_> {
             "TLSv1.3" => Some(TlsVersion::V1_3),
             _ => None,
         };
-        let mut versions: Vec<TlsVersion> = given.iter().filter_map(known).collect();
+        let mut versions: Vec<TlsVersion> = provided.iter().filter_map(known).collect();
         versions.sort_unstable();
         if versions.is_empty() {
             let allowed = "TLSv1.3, TLSv1.2 or both";
-            self.wrong(errors, VERSIONS, Some(&given.join(",")), allowed);
+            self.push_error(errors, VERSIONS, Some(&provided.join(",")), allowed);
         }
         versions
     }
 
-    fn checks_host_name(&self, errors: &mut Vec<ConfigError>) -> bool {
-        match self.text(NAME_CHECK) {
+    fn verify_hostname(&self, errors: &mut Vec<ConfigError>) -> bool {
+        match self.text(ENDPOINT_IDENTIFICATION) {
             None => false,
             Some(name) if name.eq_ignore_ascii_case("https") => true,
             Some(name) => {
-                self.wrong(errors, NAME_CHECK, Some(&name), "https, or nothing for no check");
+                self.push_error(
+                    errors,
+                    ENDPOINT_IDENTIFICATION,
+                    Some(&name),
+                    "https, or nothing for no check",
+                );
                 true
             }
         }

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use super::catalogue::{Scope, catalogue};
-use super::error::{ConfigError, Problem};
-use super::jaas::Jaas;
-use super::place::{Place, push_once};
-use super::sasl::{JAAS, TokenSettings, TokenSource};
-use super::tls::{Reading, Secret, TlsSettings};
+use super::error::{ConfigError, ConfigErrorKind};
+use super::jaas::JaasConfig;
+use super::place::{SaslScope, push_once};
+use super::sasl::{JAAS, JwtSettings, TokenEndpoint};
+use super::tls::{Secret, TlsConfigReader, TlsSettings};
 use super::value::Value;
 
-const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
 const ANY_AUDIENCE: &str = "sasl.oauthbearer.allow.unverified.audience";
@@ -22,22 +22,22 @@ const CLIENT_SECRET: &str = "sasl.oauthbearer.client.credentials.client.secret";
 
 /// How a listener checks tokens. As in Kafka 4.4 it must know for whom and by whom they are made, or be told that it
 /// need not.
-pub(super) fn token_settings(
-    place: &Place<'_>,
-    jaas: Option<&Jaas>,
+pub(super) fn parse_jwt_settings(
+    scope: &SaslScope<'_>,
+    jaas: Option<&JaasConfig>,
     errors: &mut Vec<ConfigError>,
-) -> Option<TokenSettings> {
-    let keys_url = address(
-        place,
-        KEYS_URL,
+) -> Option<JwtSettings> {
+    let jwks_url = parse_url(
+        scope,
+        JWKS_URL,
         "where the keys are of whoever signs the tokens",
         errors,
     );
-    let audiences = match value(place, AUDIENCE) {
+    let audiences = match value(scope, AUDIENCE) {
         Value::List(names) => names,
         _ => Vec::new(),
     };
-    let issuer = place.text(ISSUER);
+    let issuer = scope.text(ISSUER);
     for (is_given, key, any, what) in [
         (
             !audiences.is_empty(),
@@ -52,26 +52,26 @@ pub(super) fn token_settings(
             "the issuer who makes the tokens",
         ),
     ] {
-        if !is_given && value(place, any) != Value::Boolean(true) {
+        if !is_given && value(scope, any) != Value::Boolean(true) {
             let allowed = format!("{what} must be given, or {any}=true");
-            push_once(errors, place.wrong(key, Problem::Missing, allowed));
+            push_once(errors, scope.error(key, ConfigErrorKind::Missing, allowed));
         }
     }
-    let keys_url = keys_url?;
-    Some(TokenSettings {
-        tls: tls(place, &keys_url, jaas, errors),
-        keys_url,
+    let jwks_url = jwks_url?;
+    Some(JwtSettings {
+        tls: tls(scope, &jwks_url, jaas, errors),
+        jwks_url,
         audiences,
         issuer,
-        scope_claim: name(place, "sasl.oauthbearer.scope.claim.name", errors),
-        scopes: words(place.text(SCOPE)),
-        subject_claim: name(place, "sasl.oauthbearer.sub.claim.name", errors),
-        clock_skew: Duration::from_secs(number(place, "sasl.oauthbearer.clock.skew.seconds", 0, errors)),
-        refresh: millis(place, "sasl.oauthbearer.jwks.endpoint.refresh.ms", errors),
+        scope_claim: claim_name(scope, "sasl.oauthbearer.scope.claim.name", errors),
+        scopes: split_scopes(scope.text(SCOPE)),
+        subject_claim: claim_name(scope, "sasl.oauthbearer.sub.claim.name", errors),
+        clock_skew: Duration::from_secs(number(scope, "sasl.oauthbearer.clock.skew.seconds", 0, errors)),
+        refresh: millis(scope, "sasl.oauthbearer.jwks.endpoint.refresh.ms", errors),
         retry_backoff: (
-            millis(place, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", errors),
+            millis(scope, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", errors),
             millis(
-                place,
+                scope,
                 "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
                 errors,
             ),
@@ -80,50 +80,55 @@ pub(super) fn token_settings(
 }
 
 /// Where this end gets the tokens with which it logs in. The id and the secret may stand in `sasl.jaas.config` too.
-pub(super) fn token_source(
-    place: &Place<'_>,
-    jaas: Option<&Jaas>,
+pub(super) fn parse_token_endpoint(
+    scope: &SaslScope<'_>,
+    jaas: Option<&JaasConfig>,
     errors: &mut Vec<ConfigError>,
-) -> Option<TokenSource> {
-    let is_unsigned = |jaas: &Jaas| (jaas.options.keys()).any(|name| name.starts_with("unsecuredLogin"));
+) -> Option<TokenEndpoint> {
+    let is_unsigned =
+        |jaas: &JaasConfig| (jaas.options.keys()).any(|name| name.starts_with("unsecuredLogin"));
     if jaas.is_some_and(is_unsigned) {
         let allowed =
             format!("tokens without a signature are refused; let {TOKEN_URL} say where signed ones are");
-        errors.push(place.wrong(JAAS, Problem::Protection, allowed));
+        errors.push(scope.error(JAAS, ConfigErrorKind::Unsupported, allowed));
         return None;
     }
-    let url = address(place, TOKEN_URL, "where tokens are to be had", errors)?;
+    let url = parse_url(scope, TOKEN_URL, "where tokens are to be had", errors)?;
     let either = |key: &str, option: &str| {
         let in_jaas = || jaas.and_then(|jaas| jaas.option(option)).map(str::to_owned);
-        place.text(key).or_else(in_jaas)
+        scope.text(key).or_else(in_jaas)
     };
     let client = either(CLIENT, "clientId").zip(either(CLIENT_SECRET, "clientSecret"));
     if client.is_none() && !url.starts_with("file:") {
         let allowed = format!("this and {CLIENT_SECRET} must be given, with which a token is asked for");
-        errors.push(place.wrong(CLIENT, Problem::Missing, allowed));
+        errors.push(scope.error(CLIENT, ConfigErrorKind::Missing, allowed));
     }
-    Some(TokenSource {
-        tls: tls(place, &url, jaas, errors),
+    Some(TokenEndpoint {
+        tls: tls(scope, &url, jaas, errors),
         url,
-        client: client.map(|(id, secret)| (id, Secret::new(secret))),
+        client_credentials: client.map(|(id, secret)| (id, Secret::new(secret))),
         scope: either(SCOPE, "scope"),
     })
 }
 
-fn value(place: &Place<'_>, key: &str) -> Value {
+fn value(scope: &SaslScope<'_>, key: &str) -> Value {
     let default = || {
         let key = catalogue().find(Scope::Node, key);
         key.expect("only keys of the catalogue are read").default_value()
     };
-    (place.given)(key).map_or_else(default, |(_, value)| value)
+    (scope.lookup)(key).map_or_else(default, |(_, value)| value)
 }
 
-fn address(place: &Place<'_>, key: &str, what: &str, errors: &mut Vec<ConfigError>) -> Option<String> {
-    const SHAPE: &str = "as file:///…, https://… or http://…";
-    let Some(url) = place.text(key) else {
+fn parse_url(scope: &SaslScope<'_>, key: &str, what: &str, errors: &mut Vec<ConfigError>) -> Option<String> {
+    const EXPECTED_FORMAT: &str = "as file:///…, https://… or http://…";
+    let Some(url) = scope.text(key) else {
         push_once(
             errors,
-            place.wrong(key, Problem::Missing, format!("{what} must be given, {SHAPE}")),
+            scope.error(
+                key,
+                ConfigErrorKind::Missing,
+                format!("{what} must be given, {EXPECTED_FORMAT}"),
+            ),
         );
         return None;
     };
@@ -135,68 +140,72 @@ fn address(place: &Place<'_>, key: &str, what: &str, errors: &mut Vec<ConfigErro
     if !is_known {
         push_once(
             errors,
-            place.wrong(key, Problem::WrongType, format!("{what}, {SHAPE}")),
+            scope.error(
+                key,
+                ConfigErrorKind::WrongType,
+                format!("{what}, {EXPECTED_FORMAT}"),
+            ),
         );
     }
     is_known.then_some(url)
 }
 
 /// The name of a claim.
-fn name(place: &Place<'_>, key: &str, errors: &mut Vec<ConfigError>) -> String {
-    let name = value(place, key).text().unwrap_or_default();
+fn claim_name(scope: &SaslScope<'_>, key: &str, errors: &mut Vec<ConfigError>) -> String {
+    let name = value(scope, key).text().unwrap_or_default();
     if name.is_empty() {
         push_once(
             errors,
-            place.wrong(key, Problem::OutOfRange, "the name of a claim"),
+            scope.error(key, ConfigErrorKind::OutOfRange, "the name of a claim"),
         );
     }
     name
 }
 
 /// What blanks separate.
-fn words(text: Option<String>) -> Vec<String> {
+fn split_scopes(text: Option<String>) -> Vec<String> {
     let text = text.unwrap_or_default();
     text.split_whitespace().map(str::to_owned).collect()
 }
 
-fn number(place: &Place<'_>, key: &str, least: u64, errors: &mut Vec<ConfigError>) -> u64 {
-    let number = value(place, key).integer().unwrap_or_default();
-    let right = u64::try_from(number).ok().filter(|number| least <= *number);
-    right.unwrap_or_else(|| {
-        let allowed = format!("a whole number of {least} or more");
-        push_once(errors, place.wrong(key, Problem::OutOfRange, allowed));
-        least
+fn number(scope: &SaslScope<'_>, key: &str, min: u64, errors: &mut Vec<ConfigError>) -> u64 {
+    let number = value(scope, key).integer().unwrap_or_default();
+    let valid = u64::try_from(number).ok().filter(|number| min <= *number);
+    valid.unwrap_or_else(|| {
+        let allowed = format!("a whole number of {min} or more");
+        push_once(errors, scope.error(key, ConfigErrorKind::OutOfRange, allowed));
+        min
     })
 }
 
-fn millis(place: &Place<'_>, key: &str, errors: &mut Vec<ConfigError>) -> Duration {
-    Duration::from_millis(number(place, key, 1, errors))
+fn millis(scope: &SaslScope<'_>, key: &str, errors: &mut Vec<ConfigError>) -> Duration {
+    Duration::from_millis(number(scope, key, 1, errors))
 }
 
 /// Whom an `https:` address must be: as in Kafka, `ssl.*` among the options of `sasl.jaas.config`, else who the system
 /// trusts.
 fn tls(
-    place: &Place<'_>,
+    scope: &SaslScope<'_>,
     url: &str,
-    jaas: Option<&Jaas>,
+    jaas: Option<&JaasConfig>,
     errors: &mut Vec<ConfigError>,
 ) -> Option<TlsSettings> {
     if !url.starts_with("https:") {
         return None;
     }
     let mut found = Vec::new();
-    let given = |name: &str| {
+    let provided = |name: &str| {
         let text = jaas?.option(name)?;
-        catalogue().find(Scope::Node, name)?.read(text).ok()
+        catalogue().find(Scope::Node, name)?.parse(text).ok()
     };
-    let reading = Reading {
+    let reader = TlsConfigReader {
         prefix: String::new(),
-        given: &given,
+        lookup: &provided,
     };
-    let settings = reading.settings(&mut found);
+    let settings = reader.settings(&mut found);
     for error in found {
         let allowed = format!("{} in it: {}", error.key, error.allowed);
-        push_once(errors, place.wrong(JAAS, error.problem, allowed));
+        push_once(errors, scope.error(JAAS, error.kind, allowed));
     }
     Some(settings)
 }

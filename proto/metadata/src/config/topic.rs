@@ -3,48 +3,48 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::catalogue::{Scope, State, catalogue};
-use super::describe::{Layers, topic_value};
+use super::catalogue::{KeyState, Scope, catalogue};
+use super::describe::{ConfigLayers, topic_value};
 use super::error::ConfigError;
-use super::node::{NodeConfig, promises_nothing, refused_protection};
+use super::node::{NodeConfig, is_safe_value, unsupported_error};
 
 /// Why the configuration of a topic is refused. Each is INVALID_CONFIG on the wire, with the display as message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TopicConfigRefusal {
     /// Keys without a value.
-    WithoutValue(Vec<String>),
+    MissingValue(Vec<String>),
     /// No topic has this key.
     UnknownKey(String),
     /// The value is of a wrong type, out of range, or promises something that is not given yet.
-    BadValue(ConfigError),
+    InvalidValue(ConfigError),
     /// Two keys, each good by itself, are at odds.
-    AtOdds {
+    Conflict {
         /// The key that must be the lesser.
-        lesser: &'static str,
+        min_key: &'static str,
         /// Its value.
-        lesser_value: i64,
+        min_value: i64,
         /// The key that must be the greater.
-        greater: &'static str,
+        max_key: &'static str,
         /// Its value.
-        greater_value: i64,
+        max_value: i64,
     },
 }
 
 impl fmt::Display for TopicConfigRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::WithoutValue(keys) => write!(f, "a topic configuration needs a value: {}", keys.join(", ")),
+            Self::MissingValue(keys) => write!(f, "a topic configuration needs a value: {}", keys.join(", ")),
             Self::UnknownKey(key) => write!(f, "unknown topic configuration: {}", key.escape_debug()),
-            Self::BadValue(error) => error.fmt(f),
-            Self::AtOdds {
-                lesser,
-                lesser_value,
-                greater,
-                greater_value,
+            Self::InvalidValue(error) => error.fmt(f),
+            Self::Conflict {
+                min_key,
+                min_value,
+                max_key,
+                max_value,
             } => {
                 write!(
                     f,
-                    "{lesser}={lesser_value}: must not be more than {greater}, which is {greater_value}"
+                    "{min_key}={min_value}: must not be more than {max_key}, which is {max_value}"
                 )
             }
         }
@@ -59,41 +59,41 @@ impl std::error::Error for TopicConfigRefusal {}
 /// # Errors
 /// The first thing that refuses the topic.
 pub fn validate_topic(
-    given: &[(String, Option<String>)],
+    provided: &[(String, Option<String>)],
     node: &NodeConfig,
 ) -> Result<BTreeMap<String, String>, TopicConfigRefusal> {
-    let empty: Vec<String> = given
+    let empty: Vec<String> = provided
         .iter()
         .filter(|pair| pair.1.is_none())
         .map(|pair| pair.0.clone())
         .collect();
     if !empty.is_empty() {
-        return Err(TopicConfigRefusal::WithoutValue(empty));
+        return Err(TopicConfigRefusal::MissingValue(empty));
     }
     let value = |pair: &(String, Option<String>)| Some((pair.0.clone(), pair.1.clone()?));
-    let overrides: BTreeMap<String, String> = given.iter().filter_map(value).collect();
+    let overrides: BTreeMap<String, String> = provided.iter().filter_map(value).collect();
     for (name, text) in &overrides {
         let key = catalogue().find(Scope::Topic, name);
         let key = key.ok_or_else(|| TopicConfigRefusal::UnknownKey(name.clone()))?;
-        let value = key.read(text).map_err(TopicConfigRefusal::BadValue)?;
-        if key.state == State::Protection && !promises_nothing(key, &value) {
-            return Err(TopicConfigRefusal::BadValue(refused_protection(key, text)));
+        let value = key.parse(text).map_err(TopicConfigRefusal::InvalidValue)?;
+        if key.state == KeyState::Rejected && !is_safe_value(key, &value) {
+            return Err(TopicConfigRefusal::InvalidValue(unsupported_error(key, text)));
         }
     }
-    let layers = Layers {
+    let layers = ConfigLayers {
         topic: &overrides,
         node_dynamic: &(),
         cluster: &(),
         node,
     };
-    at_most(&layers, "min.compaction.lag.ms", "max.compaction.lag.ms")?;
+    check_at_most(&layers, "min.compaction.lag.ms", "max.compaction.lag.ms")?;
     Ok(overrides)
 }
 
-fn at_most(
-    layers: &Layers<'_>,
-    lesser: &'static str,
-    greater: &'static str,
+fn check_at_most(
+    layers: &ConfigLayers<'_>,
+    min_key: &'static str,
+    max_key: &'static str,
 ) -> Result<(), TopicConfigRefusal> {
     let value = |name| {
         let key = catalogue()
@@ -103,14 +103,14 @@ fn at_most(
             .integer()
             .expect("the key is a whole number")
     };
-    let (lesser_value, greater_value) = (value(lesser), value(greater));
-    if lesser_value <= greater_value {
+    let (min_value, max_value) = (value(min_key), value(max_key));
+    if min_value <= max_value {
         return Ok(());
     }
-    Err(TopicConfigRefusal::AtOdds {
-        lesser,
-        lesser_value,
-        greater,
-        greater_value,
+    Err(TopicConfigRefusal::Conflict {
+        min_key,
+        min_value,
+        max_key,
+        max_value,
     })
 }

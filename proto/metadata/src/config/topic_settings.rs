@@ -3,14 +3,15 @@
 use std::time::Duration;
 
 use super::catalogue::{Scope, catalogue};
-use super::describe::{Layers, topic_value};
+use super::describe::{ConfigLayers, topic_value};
 use super::value::Value;
 
 /// The settings that hold for a topic.
 #[derive(Debug, Clone, PartialEq)]
+#[doc(alias = "LogConfig")]
 pub struct TopicSettings {
     /// `min.insync.replicas`, 1 or more.
-    pub min_in_sync_replicas: u32,
+    pub min_isr: u32,
     /// `unclean.leader.election.enable`.
     pub unclean_election: bool,
     /// `max.message.bytes`: the largest batch as it is stored.
@@ -105,45 +106,45 @@ pub struct CleanupPolicy {
 
 impl TopicSettings {
     /// The settings that hold for a topic where these levels say what they say.
-    pub fn effective(layers: &Layers<'_>) -> Self {
-        let read = Reader { layers };
+    pub fn effective(layers: &ConfigLayers<'_>) -> Self {
+        let reader = TopicConfigReader { layers };
         Self {
-            min_in_sync_replicas: read.count("min.insync.replicas"),
-            unclean_election: read.truth("unclean.leader.election.enable"),
-            batch_bytes_max: read.count("max.message.bytes"),
-            decompressed_bytes_max: read.count("max.decompressed.message.bytes"),
-            compression: read.compression(),
-            timestamp_type: match read.text("message.timestamp.type").as_str() {
+            min_isr: reader.non_negative("min.insync.replicas"),
+            unclean_election: reader.boolean("unclean.leader.election.enable"),
+            batch_bytes_max: reader.non_negative("max.message.bytes"),
+            decompressed_bytes_max: reader.non_negative("max.decompressed.message.bytes"),
+            compression: reader.compression(),
+            timestamp_type: match reader.text("message.timestamp.type").as_str() {
                 "LogAppendTime" => TimestampType::LogAppendTime,
                 _ => TimestampType::CreateTime,
             },
-            timestamp_before_max: read.millis("message.timestamp.before.max.ms"),
-            timestamp_after_max: read.millis("message.timestamp.after.max.ms"),
-            segment_bytes: read.segment_bytes(),
-            segment_age: read.millis("segment.ms"),
-            segment_jitter: read.millis("segment.jitter.ms"),
-            index_bytes_max: read.count("segment.index.bytes"),
-            index_interval_bytes: read.count("index.interval.bytes"),
-            preallocate: read.truth("preallocate"),
-            flush_records: read.limit("flush.messages"),
-            flush_interval: read.limit("flush.ms").map(Duration::from_millis),
-            cleanup: read.cleanup(),
-            retention: read.limit("retention.ms").map(Duration::from_millis),
-            retention_bytes: read.limit("retention.bytes"),
-            file_delete_delay: read.millis("file.delete.delay.ms"),
-            tombstone_retention: read.millis("delete.retention.ms"),
-            compaction_lag_min: read.millis("min.compaction.lag.ms"),
-            compaction_lag_max: read.limit("max.compaction.lag.ms").map(Duration::from_millis),
-            dirty_ppm_min: read.millionths("min.cleanable.dirty.ratio"),
+            timestamp_before_max: reader.millis("message.timestamp.before.max.ms"),
+            timestamp_after_max: reader.millis("message.timestamp.after.max.ms"),
+            segment_bytes: reader.segment_bytes(),
+            segment_age: reader.millis("segment.ms"),
+            segment_jitter: reader.millis("segment.jitter.ms"),
+            index_bytes_max: reader.non_negative("segment.index.bytes"),
+            index_interval_bytes: reader.non_negative("index.interval.bytes"),
+            preallocate: reader.boolean("preallocate"),
+            flush_records: reader.limit("flush.messages"),
+            flush_interval: reader.limit("flush.ms").map(Duration::from_millis),
+            cleanup: reader.cleanup(),
+            retention: reader.limit("retention.ms").map(Duration::from_millis),
+            retention_bytes: reader.limit("retention.bytes"),
+            file_delete_delay: reader.millis("file.delete.delay.ms"),
+            tombstone_retention: reader.millis("delete.retention.ms"),
+            compaction_lag_min: reader.millis("min.compaction.lag.ms"),
+            compaction_lag_max: reader.limit("max.compaction.lag.ms").map(Duration::from_millis),
+            dirty_ppm_min: reader.ppm("min.cleanable.dirty.ratio"),
         }
     }
 }
 
-struct Reader<'a> {
-    layers: &'a Layers<'a>,
+struct TopicConfigReader<'a> {
+    layers: &'a ConfigLayers<'a>,
 }
 
-impl Reader<'_> {
+impl TopicConfigReader<'_> {
     fn value(&self, name: &str) -> Value {
         let key = catalogue().find(Scope::Topic, name);
         let key = key.unwrap_or_else(|| panic!("only keys of the catalogue are asked for: {name}"));
@@ -156,7 +157,7 @@ impl Reader<'_> {
             .unwrap_or_else(|| panic!("the key is a whole number: {name}"))
     }
 
-    fn count(&self, name: &str) -> u32 {
+    fn non_negative(&self, name: &str) -> u32 {
         u32::try_from(self.integer(name))
             .unwrap_or_else(|_| panic!("the tables keep {name} from being negative"))
     }
@@ -171,14 +172,14 @@ impl Reader<'_> {
         u64::try_from(number).ok().filter(|_| number != i64::MAX)
     }
 
-    fn millionths(&self, name: &str) -> u32 {
+    fn ppm(&self, name: &str) -> u32 {
         let Value::Double(ratio) = self.value(name) else {
             panic!("the key is a number: {name}")
         };
         u32::try_from(ratio.scaled(6)).unwrap_or(u32::MAX)
     }
 
-    fn truth(&self, name: &str) -> bool {
+    fn boolean(&self, name: &str) -> bool {
         self.value(name) == Value::Boolean(true)
     }
 
@@ -188,10 +189,10 @@ impl Reader<'_> {
 
     fn segment_bytes(&self) -> u32 {
         let internal = self.value("internal.segment.bytes").integer();
-        let given = internal
+        let provided = internal
             .and_then(|bytes| u32::try_from(bytes).ok())
             .filter(|bytes| 0 < *bytes);
-        given.unwrap_or_else(|| self.count("segment.bytes"))
+        provided.unwrap_or_else(|| self.non_negative("segment.bytes"))
     }
 
     fn cleanup(&self) -> CleanupPolicy {
@@ -214,7 +215,7 @@ impl Reader<'_> {
             },
             "snappy" => Compression::Snappy,
             "lz4" => Compression::Lz4 {
-                level: self.count("compression.lz4.level"),
+                level: self.non_negative("compression.lz4.level"),
             },
             "zstd" => Compression::Zstd {
                 level: level("compression.zstd.level"),

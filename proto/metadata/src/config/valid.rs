@@ -5,61 +5,61 @@ use super::value::{Value, ValueType};
 
 /// The values that a key allows beside being of its type.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Valid {
+pub enum Validator {
     /// Everything of the type.
     Any,
     /// Whole numbers from `low` to `high`, both allowed, or the number `also`.
-    Integers {
+    IntegerRange {
         /// The smallest.
         low: i64,
         /// The largest, if there is one.
         high: Option<i64>,
         /// One more outside the range.
-        also: Option<i64>,
+        extra: Option<i64>,
     },
     /// Numbers from `low` to `high`, both allowed.
-    Doubles {
+    DoubleRange {
         /// The smallest.
         low: Decimal,
         /// The largest.
         high: Decimal,
     },
     /// One of these words.
-    Words {
+    OneOf {
         /// The words.
         words: Vec<&'static str>,
         /// How they are compared.
-        case: Case,
+        case: CaseSensitivity,
     },
     /// A list whose entries are not empty; of these words, if there are any.
-    Items {
+    List {
         /// The words; none means any.
         words: Vec<&'static str>,
         /// How many entries there are at least.
-        fewest: usize,
+        min_len: usize,
     },
     /// A text that is not empty.
-    Filled,
+    NonEmpty,
     /// `*`, or `partition:broker` pairs.
-    Replicas,
+    ThrottledReplicas,
     /// `earliest`, `latest`, or `by_duration:` and a span of time as in ISO 8601.
     OffsetReset,
 }
 
 /// How words are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Case {
+pub enum CaseSensitivity {
     /// Letter by letter.
-    Exact,
+    Sensitive,
     /// Small and capital letters alike.
-    Ignored,
+    Insensitive,
 }
 
-impl Valid {
+impl Validator {
     /// What the notation of the tables says for a value of this type; `None` if it says nothing known.
-    pub(super) fn read(notation: &'static str, value_type: ValueType) -> Option<Self> {
+    pub(super) fn parse(notation: &'static str, value_type: ValueType) -> Option<Self> {
         if notation.starts_with("[partitionId]") {
-            return Some(Self::Replicas);
+            return Some(Self::ThrottledReplicas);
         }
         if notation.contains("by_duration:") {
             return Some(Self::OffsetReset);
@@ -67,12 +67,12 @@ impl Valid {
         if let Some((range, rest)) = notation.strip_prefix('[').and_then(|rest| rest.split_once(']'))
             && range.contains("...")
         {
-            return Self::read_range(range, rest.trim(), value_type);
+            return Self::parse_range(range, rest.trim(), value_type);
         }
         let case = if notation.starts_with("(case insensitive)") {
-            Case::Ignored
+            CaseSensitivity::Insensitive
         } else {
-            Case::Exact
+            CaseSensitivity::Sensitive
         };
         let notation = notation.trim_start_matches("(case insensitive)").trim();
         let (words, rest) = match notation.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
@@ -80,27 +80,27 @@ impl Valid {
             None => (Vec::new(), notation),
         };
         Some(match (value_type, rest) {
-            (ValueType::List, "no-duplicates" | "-") => Self::Items { words, fewest: 0 },
+            (ValueType::List, "no-duplicates" | "-") => Self::List { words, min_len: 0 },
             (ValueType::List, "non-empty no-duplicates" | "non-empty list") => {
-                Self::Items { words, fewest: 1 }
+                Self::List { words, min_len: 1 }
             }
-            (ValueType::Text, "non-empty string") => Self::Filled,
-            (_, "") if !words.is_empty() => Self::Words { words, case },
+            (ValueType::Text, "non-empty string") => Self::NonEmpty,
+            (_, "") if !words.is_empty() => Self::OneOf { words, case },
             (_, "-" | "non-null string") => Self::Any,
             _ => return None,
         })
     }
 
-    fn read_range(range: &'static str, rest: &str, value_type: ValueType) -> Option<Self> {
+    fn parse_range(range: &'static str, rest: &str, value_type: ValueType) -> Option<Self> {
         let (low, high) = range.split_once(",...")?;
         let high = high.strip_prefix(',');
         if value_type == ValueType::Double {
-            return Some(Self::Doubles {
+            return Some(Self::DoubleRange {
                 low: Decimal::parse(low)?,
                 high: Decimal::parse(high?)?,
             });
         }
-        let also = match rest.strip_prefix("or ") {
+        let extra = match rest.strip_prefix("or ") {
             Some(number) => Some(number.parse().ok()?),
             None => None,
         };
@@ -108,47 +108,47 @@ impl Valid {
             Some(number) => Some(number.parse().ok()?),
             None => None,
         };
-        Some(Self::Integers {
+        Some(Self::IntegerRange {
             low: low.parse().ok()?,
             high,
-            also,
+            extra,
         })
     }
 
     /// Whether this value is allowed. A default of nothing always is, so absence is not asked about.
     pub fn allows(&self, value: &Value) -> bool {
         match (self, value) {
-            (Self::Any, _) | (_, Value::Absent) => true,
-            (Self::Integers { low, high, also }, Value::Integer(number)) => {
-                *also == Some(*number) || (low <= number && high.is_none_or(|high| *number <= high))
+            (Self::Any, _) | (_, Value::Null) => true,
+            (Self::IntegerRange { low, high, extra }, Value::Integer(number)) => {
+                *extra == Some(*number) || (low <= number && high.is_none_or(|high| *number <= high))
             }
-            (Self::Doubles { low, high }, Value::Double(number)) => low <= number && number <= high,
+            (Self::DoubleRange { low, high }, Value::Double(number)) => low <= number && number <= high,
             (
-                Self::Words {
+                Self::OneOf {
                     words,
-                    case: Case::Exact,
+                    case: CaseSensitivity::Sensitive,
                 },
                 Value::Text(text),
             ) => words.contains(&text.as_str()),
             (
-                Self::Words {
+                Self::OneOf {
                     words,
-                    case: Case::Ignored,
+                    case: CaseSensitivity::Insensitive,
                 },
                 Value::Text(text),
             ) => words.iter().any(|word| word.eq_ignore_ascii_case(text)),
-            (Self::Items { words, fewest }, Value::List(items)) => {
-                *fewest <= items.len()
+            (Self::List { words, min_len }, Value::List(items)) => {
+                *min_len <= items.len()
                     && items
                         .iter()
                         .all(|item| !item.is_empty() && (words.is_empty() || words.contains(&item.as_str())))
             }
             (Self::OffsetReset, Value::Text(text)) => {
                 ["earliest", "latest"].contains(&text.as_str())
-                    || text.strip_prefix("by_duration:").is_some_and(is_span)
+                    || text.strip_prefix("by_duration:").is_some_and(is_iso8601_duration)
             }
-            (Self::Filled, Value::Text(text)) => !text.is_empty(),
-            (Self::Replicas, Value::List(items)) => {
+            (Self::NonEmpty, Value::Text(text)) => !text.is_empty(),
+            (Self::ThrottledReplicas, Value::List(items)) => {
                 items.is_empty() || *items == ["*"] || items.iter().all(|item| is_replica(item))
             }
             _ => false,
@@ -156,35 +156,35 @@ impl Valid {
     }
 
     /// The same, with the bounds of a type where it has none of its own.
-    pub(super) fn within(&self, (least, most): (i64, i64)) -> Self {
-        let (low, high, also) = match self {
-            Self::Integers { low, high, also } => (*low, *high, *also),
-            _ => (least, None, None),
+    pub(super) fn with_bounds(&self, (min, max): (i64, i64)) -> Self {
+        let (low, high, extra) = match self {
+            Self::IntegerRange { low, high, extra } => (*low, *high, *extra),
+            _ => (min, None, None),
         };
-        let high = high.or(Some(most));
-        Self::Integers { low, high, also }
+        let high = high.or(Some(max));
+        Self::IntegerRange { low, high, extra }
     }
 
     /// What is allowed, as the end of a sentence.
-    pub fn sentence(&self, value_type: ValueType) -> String {
+    pub fn describe(&self, value_type: ValueType) -> String {
         match self {
-            Self::Any => value_type.article().to_owned(),
-            Self::Integers { low, high, also } => {
+            Self::Any => value_type.describe().to_owned(),
+            Self::IntegerRange { low, high, extra } => {
                 let range = match high {
                     Some(high) => format!("a whole number from {low} to {high}"),
                     None => format!("a whole number of {low} or more"),
                 };
-                also.map_or(range.clone(), |also| format!("{range}, or {also}"))
+                extra.map_or(range.clone(), |extra| format!("{range}, or {extra}"))
             }
-            Self::Doubles { low, high } => format!("a number from {} to {}", low.text(), high.text()),
-            Self::Words { words, .. } => format!("one of {}", words.join(", ")),
-            Self::Items { words, fewest } => {
+            Self::DoubleRange { low, high } => format!("a number from {} to {}", low.text(), high.text()),
+            Self::OneOf { words, .. } => format!("one of {}", words.join(", ")),
+            Self::List { words, min_len } => {
                 let of = if words.is_empty() {
                     String::new()
                 } else {
                     format!(" of {}", words.join(", "))
                 };
-                let many = if *fewest == 0 {
+                let many = if *min_len == 0 {
                     "a list"
                 } else {
                     "a list of at least one"
@@ -192,8 +192,8 @@ impl Valid {
                 format!("{many}{of}, without empty entries")
             }
             Self::OffsetReset => "earliest, latest, or a span such as by_duration:PT1H".to_owned(),
-            Self::Filled => "a text that is not empty".to_owned(),
-            Self::Replicas => "* or a list of partition:broker".to_owned(),
+            Self::NonEmpty => "a text that is not empty".to_owned(),
+            Self::ThrottledReplicas => "* or a list of partition:broker".to_owned(),
         }
     }
 }
@@ -205,10 +205,10 @@ fn is_replica(item: &str) -> bool {
 }
 
 /// `PnDTnHnMn.nS`, of which any part but not all may be missing.
-fn is_span(text: &str) -> bool {
-    let is_of = |text: &str, units: &str| {
+fn is_iso8601_duration(text: &str) -> bool {
+    let has_units = |text: &str, units: &str| {
         let mut units = units.chars();
-        let mut parts = text.split_inclusive(|letter: char| letter.is_ascii_alphabetic());
+        let mut parts = text.split_inclusive(|ch: char| ch.is_ascii_alphabetic());
         parts.all(|part| {
             let number = units.find_map(|unit| part.strip_suffix(unit));
             let digits = number.map(|it| {
@@ -224,8 +224,8 @@ fn is_span(text: &str) -> bool {
     let text = text.to_ascii_uppercase();
     text.strip_prefix('P')
         .is_some_and(|rest| match rest.split_once('T') {
-            Some((days, time)) => is_of(days, "D") && !time.is_empty() && is_of(time, "HMS"),
-            None => !rest.is_empty() && is_of(rest, "D"),
+            Some((days, time)) => has_units(days, "D") && !time.is_empty() && has_units(time, "HMS"),
+            None => !rest.is_empty() && has_units(rest, "D"),
         })
 }
 
@@ -233,13 +233,13 @@ fn is_span(text: &str) -> bool {
 mod tests {
     use proptest::prelude::*;
 
-    use super::is_span;
+    use super::is_iso8601_duration;
 
     proptest! {
         #[test]
         fn a_span_has_its_units_in_order(days in "([0-9]{1,3}D)?", hours in "[0-9]{1,2}H", seconds in "[0-9](\\.[0-9])?S", any in ".*") {
             let spans = [format!("P{days}T{hours}{seconds}"), format!("P{days}T{seconds}{hours}"), format!("P{days}T"), format!("P{hours}"), format!("P-{any}")];
-            prop_assert_eq!(spans.map(|span| is_span(&span)), [true, false, false, false, false]);
+            prop_assert_eq!(spans.map(|span| is_iso8601_duration(&span)), [true, false, false, false, false]);
         }
     }
 }

@@ -28,7 +28,7 @@ pub enum ValueType {
 
 impl ValueType {
     /// The type that a table calls by this name.
-    pub(super) fn named(name: &str) -> Option<Self> {
+    pub(super) fn from_name(name: &str) -> Option<Self> {
         Some(match name {
             "boolean" => Self::Boolean,
             "string" => Self::Text,
@@ -69,7 +69,7 @@ impl ValueType {
     }
 
     /// What a text must be to be of this type, as the end of a sentence.
-    pub(super) const fn article(self) -> &'static str {
+    pub(super) const fn describe(self) -> &'static str {
         match self {
             Self::Boolean => "true or false",
             Self::Text => "a text",
@@ -95,13 +95,13 @@ impl ValueType {
             Self::Int => Value::Integer(text.parse::<i32>().ok()?.into()),
             Self::Long => Value::Integer(text.parse().ok()?),
             Self::Double => Value::Double(Decimal::parse(text)?),
-            Self::List => Value::List(items(text)),
+            Self::List => Value::List(parse_list(text)),
         })
     }
 }
 
 /// The entries of a list, in order, each once: Kafka drops repetitions (seen with `delete,delete`).
-fn items(text: &str) -> Vec<String> {
+fn parse_list(text: &str) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
     if text.is_empty() {
         return found;
@@ -118,7 +118,7 @@ fn items(text: &str) -> Vec<String> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Value {
     /// Nothing is set and there is no default.
-    Absent,
+    Null,
     /// A truth value.
     Boolean(bool),
     /// A whole number, within the bits of the key's type.
@@ -135,8 +135,8 @@ impl Value {
     /// The value as Kafka writes it in DescribeConfigs (R2.8: parsed, not as given).
     pub fn text(&self) -> Option<String> {
         Some(match self {
-            Self::Absent => return None,
-            Self::Boolean(truth) => truth.to_string(),
+            Self::Null => return None,
+            Self::Boolean(flag) => flag.to_string(),
             Self::Integer(number) => number.to_string(),
             Self::Double(number) => number.text(),
             Self::Text(text) => text.clone(),

@@ -1,6 +1,6 @@
 //! Who the controllers are: `controller.quorum.voters` and `controller.quorum.bootstrap.servers`.
 
-use super::error::{ConfigError, Problem};
+use super::error::{ConfigError, ConfigErrorKind};
 use super::host_port::split_valid_host_port;
 use super::node::NodeConfig;
 use ids::ControllerId;
@@ -28,17 +28,17 @@ pub struct ControllerAddress {
 }
 
 pub(super) const VOTERS: &str = "controller.quorum.voters";
-pub(super) const SERVERS: &str = "controller.quorum.bootstrap.servers";
+pub(super) const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 
 /// The voters that are given, by id; errors for entries that are none, and for numbers given twice.
 pub(super) fn voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<Voter> {
     let mut found: Vec<Voter> = Vec::new();
     for entry in config.list(VOTERS) {
-        let Some(voter) = read_voter(&entry) else {
+        let Some(voter) = parse_voter(&entry) else {
             errors.push(ConfigError::new(
                 VOTERS,
                 Some(&entry),
-                Problem::WrongType,
+                ConfigErrorKind::WrongType,
                 "id@host:port, separated by commas; ids go up to 2147483647, ports to 65535",
             ));
             continue;
@@ -68,10 +68,10 @@ pub(super) fn voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<
 pub(super) fn controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<ControllerAddress> {
     let voters = voters(config, errors);
     if voters.iter().any(|voter| voter.id.0 == config.node_id().0) {
-        let given = config.given_text(VOTERS).unwrap_or_default();
+        let provided = config.raw_value(VOTERS).unwrap_or_default();
         errors.push(ConfigError::conflict(
             VOTERS,
-            given,
+            provided,
             "voters other than this node, which is a broker",
         ));
     }
@@ -83,11 +83,11 @@ pub(super) fn controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
         };
         return voters.into_iter().map(address).collect();
     }
-    let found = servers(config, errors);
+    let found = parse_bootstrap_servers(config, errors);
     if found.is_empty()
         && !errors
             .iter()
-            .any(|error| error.key == VOTERS || error.key == SERVERS)
+            .any(|error| error.key == VOTERS || error.key == BOOTSTRAP_SERVERS)
     {
         errors.push(ConfigError::missing(
             VOTERS,
@@ -98,15 +98,18 @@ pub(super) fn controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
 }
 
 /// The bootstrap servers that are given; errors for entries that are none.
-pub(super) fn servers(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<ControllerAddress> {
+pub(super) fn parse_bootstrap_servers(
+    config: &NodeConfig,
+    errors: &mut Vec<ConfigError>,
+) -> Vec<ControllerAddress> {
     let mut found = Vec::new();
-    for entry in config.list(SERVERS) {
+    for entry in config.list(BOOTSTRAP_SERVERS) {
         match host_and_port(&entry) {
             Some((host, port)) => found.push(ControllerAddress { id: None, host, port }),
             None => errors.push(ConfigError::new(
-                SERVERS,
+                BOOTSTRAP_SERVERS,
                 Some(&entry),
-                Problem::WrongType,
+                ConfigErrorKind::WrongType,
                 "host:port, separated by commas; ports go up to 65535",
             )),
         }
@@ -114,7 +117,7 @@ pub(super) fn servers(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec
     found
 }
 
-fn read_voter(entry: &str) -> Option<Voter> {
+fn parse_voter(entry: &str) -> Option<Voter> {
     let (id, address) = entry.split_once('@')?;
     let id: i32 = id.parse().ok().filter(|id| 0 <= *id)?;
     let (host, port) = host_and_port(address)?;

@@ -1,79 +1,88 @@
 //! Why a broker does not serve or takes no replicas, and what waits for it.
 
-use super::explanation::{Explanation, Finding, Health, counted, listed};
-use super::partition::absence;
-use super::trail::{Event, Trail};
+use super::explanation::{Explanation, Finding, Health, format_list, pluralize};
+use super::partition::broker_unavailability;
+use super::trail::{Event, EventIndex};
 use crate::image::{Broker, Image};
-use crate::moves::CORDONED;
+use crate::moves::CORDONED_LOG_DIRS;
 use crate::record::ConfigResource;
 use ids::BrokerId;
 
 /// Explains a broker, also one that is not registered.
 #[must_use]
-pub fn broker(image: &Image, trail: &Trail, id: BrokerId) -> Explanation {
+pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
     let registered = image.brokers.get(&id);
-    let mut told = match absence(image, trail, id) {
+    let mut explanation = match broker_unavailability(image, events, id) {
         None => {
-            let origin = trail.last(&Event::Standing(id));
-            Explanation::of(Health::Well, Finding::of(format!("broker {id} serves"), origin))
+            let origin = events.last_origin(&Event::BrokerState(id));
+            Explanation::new(
+                Health::Healthy,
+                Finding::new(format!("broker {id} serves"), origin),
+            )
         }
         Some(state) => Explanation {
-            next: Some(way_back(trail, id, registered.map(AsRef::as_ref))),
-            ..Explanation::of(Health::Down, state)
+            next_step: Some(recovery_hint(events, id, registered.map(AsRef::as_ref))),
+            ..Explanation::new(Health::Down, state)
         },
     };
     let lookup = image.lookup();
-    let held = || {
+    let replicas = || {
         lookup
             .assigned_to(id)
             .filter_map(|partition| image.partition(partition))
     };
-    let (count, in_sync, led) = (
-        held().count(),
-        lookup.in_sync_on(id).count(),
+    let (count, isr_count, led) = (
+        replicas().count(),
+        lookup.with_isr_member(id).count(),
         lookup.led_by(id).count(),
     );
     let text = format!(
-        "it has {}, is in sync with {in_sync} and leads {led}",
-        counted(count, "replica")
+        "it has {}, is in sync with {isr_count} and leads {led}",
+        pluralize(count, "replica")
     );
-    told.causes.push(Finding::of(text, None));
-    let waiting = held()
-        .filter(|it| it.leader.is_none() && (it.has_everything(id) || it.last_known_leader == Some(id)));
+    explanation.causes.push(Finding::new(text, None));
+    let waiting = replicas()
+        .filter(|it| it.leader.is_none() && (it.is_in_isr_or_elr(id) || it.last_known_leader == Some(id)));
     if let waiting @ 1.. = waiting.count() {
-        told.causes.push(Finding::of(
-            format!("it could lead {} without a leader", counted(waiting, "partition")),
+        explanation.causes.push(Finding::new(
+            format!(
+                "it could lead {} without a leader",
+                pluralize(waiting, "partition")
+            ),
             None,
         ));
     }
     let Some(registered) = registered else {
-        return told;
+        return explanation;
     };
-    if let Some(origin) = trail
-        .last(&Event::Registered(id))
-        .filter(|it| told.state.origin.as_ref() != Some(it))
+    if let Some(origin) = events
+        .last_origin(&Event::Registered(id))
+        .filter(|it| explanation.state.origin.as_ref() != Some(it))
     {
-        told.causes
+        explanation
+            .causes
             .push(Finding::with_reason("it registered", Some(origin)));
     }
-    if let lost @ 1.. = held().filter(|it| !image.replica_is_online(it, id)).count() {
-        let text = format!("a log directory with {} has failed", counted(lost, "replica"));
-        told.take_in(Explanation {
-            next: Some("see to the disk, and restart the broker".to_owned()),
-            ..Explanation::of(
+    if let lost @ 1.. = replicas().filter(|it| !image.is_replica_online(it, id)).count() {
+        let text = format!("a log directory with {} has failed", pluralize(lost, "replica"));
+        explanation.merge(Explanation {
+            next_step: Some("see to the disk, and restart the broker".to_owned()),
+            ..Explanation::new(
                 Health::Degraded,
-                Finding::of(text, trail.last(&Event::DirectoryFailed(id))),
+                Finding::new(text, events.last_origin(&Event::DirectoryFailed(id))),
             )
         });
     }
-    told.causes.extend(cordon(image, trail, id, registered));
-    told
+    explanation
+        .causes
+        .extend(cordon_finding(image, events, id, registered));
+    explanation
 }
 
-fn way_back(trail: &Trail, id: BrokerId, registered: Option<&Broker>) -> String {
-    let has_just_registered = trail
-        .last(&Event::Registered(id))
-        .is_some_and(|it| Some(it) == trail.last(&Event::Standing(id)));
+fn recovery_hint(events: &EventIndex, id: BrokerId, registered: Option<&Broker>) -> String {
+    let has_just_registered = events
+        .last_origin(&Event::Registered(id))
+        .is_some_and(|it| Some(it) == events.last_origin(&Event::BrokerState(id)));
     match registered {
         None => "start it: it registers by itself".to_owned(),
         Some(broker) if !broker.fenced => "wait: it hands over what it leads".to_owned(),
@@ -87,19 +96,19 @@ fn way_back(trail: &Trail, id: BrokerId, registered: Option<&Broker>) -> String 
     }
 }
 
-fn cordon(image: &Image, trail: &Trail, id: BrokerId, broker: &Broker) -> Option<Finding> {
+fn cordon_finding(image: &Image, events: &EventIndex, id: BrokerId, broker: &Broker) -> Option<Finding> {
     let text = match image.is_cordoned(id) {
-        true => format!("it gets no new replicas ({CORDONED})"),
+        true => format!("it gets no new replicas ({CORDONED_LOG_DIRS})"),
         false if broker.cordoned.is_empty() => return None,
         false => format!(
-            "log directories {} get no new replicas ({CORDONED})",
-            listed(&broker.cordoned)
+            "log directories {} get no new replicas ({CORDONED_LOG_DIRS})",
+            format_list(&broker.cordoned)
         ),
     };
     let resource = ConfigResource::Broker(id);
-    let event = match image.config(&resource, CORDONED) {
-        Some(_) => Event::Config(resource, CORDONED.to_owned()),
+    let event = match image.config(&resource, CORDONED_LOG_DIRS) {
+        Some(_) => Event::Config(resource, CORDONED_LOG_DIRS.to_owned()),
         None => Event::Cordoned(id),
     };
-    Some(Finding::of(text, trail.last(&event)))
+    Some(Finding::new(text, events.last_origin(&event)))
 }

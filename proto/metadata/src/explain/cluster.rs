@@ -1,28 +1,32 @@
 //! A whole cluster by its worst partitions and the brokers that are away.
 
 use super::broker::broker;
-use super::explanation::{Explanation, Finding, Health, counted};
-use super::topic::worst_of;
-use super::trail::Trail;
+use super::explanation::{Explanation, Finding, Health, pluralize};
+use super::topic::worst_partitions;
+use super::trail::EventIndex;
 use crate::image::Image;
 
 /// Explains what is worst.
 #[must_use]
-pub fn cluster(image: &Image, trail: &Trail) -> Explanation {
-    let (summary, worst) = worst_of(image, trail, image.topics.values().map(AsRef::as_ref));
+pub fn cluster(image: &Image, events: &EventIndex) -> Explanation {
+    let (summary, worst) = worst_partitions(image, events, image.topics.values().map(AsRef::as_ref));
     let text = format!(
         "the cluster has {} and {summary}",
-        counted(image.brokers.len(), "broker")
+        pluralize(image.brokers.len(), "broker")
     );
-    let mut told = Explanation::of(Health::Well, Finding::of(text, None));
-    worst.into_iter().for_each(|one| told.take_in(one));
+    let mut explanation = Explanation::new(Health::Healthy, Finding::new(text, None));
+    worst.into_iter().for_each(|one| explanation.merge(one));
     for (id, _) in image.brokers.iter().filter(|(_, broker)| !broker.is_active()) {
-        let Explanation { state, next, .. } = broker(image, trail, *id);
+        let Explanation {
+            state,
+            next_step: next,
+            ..
+        } = broker(image, events, *id);
         let next = next.map(|next| format!("broker {id}: {next}"));
-        told.take_in(Explanation {
-            next,
-            ..Explanation::of(Health::Degraded, state)
+        explanation.merge(Explanation {
+            next_step: next,
+            ..Explanation::new(Health::Degraded, state)
         });
     }
-    told
+    explanation
 }

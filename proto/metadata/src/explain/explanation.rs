@@ -9,7 +9,7 @@ use crate::history::Origin;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
     /// Nothing is wrong.
-    Well,
+    Healthy,
     /// It serves, and is not as it should be.
     Degraded,
     /// Writes with `acks=all` are refused.
@@ -28,7 +28,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    pub(super) fn of(text: impl Into<String>, origin: Option<&Arc<Origin>>) -> Self {
+    pub(super) fn new(text: impl Into<String>, origin: Option<&Arc<Origin>>) -> Self {
         Self {
             text: text.into(),
             origin: origin.cloned(),
@@ -38,11 +38,11 @@ impl Finding {
     /// With the reason that the controller wrote beside the change.
     pub(super) fn with_reason(text: impl Display, origin: Option<&Arc<Origin>>) -> Self {
         match origin
-            .map(|it| it.by.reason.as_str())
+            .map(|it| it.provenance.reason.as_str())
             .filter(|reason| !reason.is_empty())
         {
-            Some(reason) => Self::of(format!("{text}: {reason}"), origin),
-            None => Self::of(text.to_string(), origin),
+            Some(reason) => Self::new(format!("{text}: {reason}"), origin),
+            None => Self::new(text.to_string(), origin),
         }
     }
 }
@@ -57,28 +57,28 @@ pub struct Explanation {
     /// How it came to that.
     pub causes: Vec<Finding>,
     /// The cheapest step, where one is needed.
-    pub next: Option<String>,
+    pub next_step: Option<String>,
 }
 
 impl Explanation {
-    pub(super) fn of(health: Health, state: Finding) -> Self {
+    pub(super) fn new(health: Health, state: Finding) -> Self {
         Self {
             health,
             state,
             causes: Vec::new(),
-            next: None,
+            next_step: None,
         }
     }
 
     /// Takes what is said of a part for causes, and its step unless there is one.
-    pub(super) fn take_in(&mut self, part: Self) {
+    pub(super) fn merge(&mut self, part: Self) {
         for cause in std::iter::once(part.state).chain(part.causes) {
             if !self.causes.contains(&cause) {
                 self.causes.push(cause);
             }
         }
         self.health = self.health.max(part.health);
-        self.next = self.next.take().or(part.next);
+        self.next_step = self.next_step.take().or(part.next_step);
     }
 }
 
@@ -88,13 +88,13 @@ impl Display for Explanation {
         f.write_str(&self.state.text)?;
         let causes = self.causes.iter().map(|cause| &cause.text);
         causes
-            .chain(&self.next)
+            .chain(&self.next_step)
             .try_for_each(|text| write!(f, "; {text}"))
     }
 }
 
 /// `1,2`; `none`.
-pub(super) fn listed(items: &[impl Display]) -> String {
+pub(super) fn format_list(items: &[impl Display]) -> String {
     let items: Vec<String> = items.iter().map(ToString::to_string).collect();
     match items.is_empty() {
         true => "none".to_owned(),
@@ -103,6 +103,6 @@ pub(super) fn listed(items: &[impl Display]) -> String {
 }
 
 /// `1 partition`, `2 partitions`.
-pub(super) fn counted(count: usize, what: &str) -> String {
+pub(super) fn pluralize(count: usize, what: &str) -> String {
     format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }

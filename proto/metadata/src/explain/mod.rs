@@ -1,4 +1,4 @@
-//! Why something is as it is, and the cheapest step out of it: from an image, and from what its history left in a [`Trail`].
+//! Why something is as it is, and the cheapest step out of it: from an image, and from what its history left in a [`EventIndex`].
 //! Without a history the same is said, without times and reasons.
 //!
 //! Must not: guess. What the metadata does not show is not said.
@@ -17,4 +17,4 @@ pub use explanation::{Explanation, Finding, Health};
 pub use feature::feature;
 pub use partition::partition;
 pub use topic::{group, topic};
-pub use trail::Trail;
+pub use trail::EventIndex;

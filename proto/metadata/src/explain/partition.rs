@@ -1,18 +1,23 @@
 //! Why a partition has no leader, takes no writes, or is otherwise not as it should be.
 
-use super::explanation::{Explanation, Finding, Health, listed};
-use super::trail::{Event, Trail};
-use crate::feature::MIN_IN_SYNC_REPLICAS;
+use super::explanation::{Explanation, Finding, Health, format_list};
+use super::trail::{Event, EventIndex};
+use crate::feature::MIN_ISR_CONFIG;
 use crate::image::{Image, Partition, Topic};
 use crate::record::ConfigResource;
 use ids::{BrokerId, PartitionId, PartitionIndex};
 
 /// Explains a partition; `None` where the topic has no such one.
 #[must_use]
-pub fn partition(image: &Image, trail: &Trail, topic: &Topic, index: PartitionIndex) -> Option<Explanation> {
-    let case = Case {
+pub fn partition(
+    image: &Image,
+    events: &EventIndex,
+    topic: &Topic,
+    index: PartitionIndex,
+) -> Option<Explanation> {
+    let explainer = PartitionExplainer {
         image,
-        trail,
+        events,
         topic,
         id: PartitionId {
             topic: topic.id,
@@ -21,9 +26,9 @@ pub fn partition(image: &Image, trail: &Trail, topic: &Topic, index: PartitionIn
         state: topic.partitions.get(&index)?,
         name: format!("{}-{index}", topic.name),
     };
-    Some(match case.state.leader {
-        None => case.leaderless(),
-        Some(leader) => case.led_by(leader),
+    Some(match explainer.state.leader {
+        None => explainer.explain_leaderless(),
+        Some(leader) => explainer.explain_with_leader(leader),
     })
 }
 
@@ -31,9 +36,9 @@ pub fn partition(image: &Image, trail: &Trail, topic: &Topic, index: PartitionIn
 pub(super) fn health(image: &Image, topic: &Topic, state: &Partition) -> Health {
     if state.leader.is_none() {
         Health::Down
-    } else if state.in_sync.len() == state.replicas.len() {
-        Health::Well
-    } else if state.in_sync.len() < minimum(image, topic, state).0 {
+    } else if state.isr.len() == state.replicas.len() {
+        Health::Healthy
+    } else if state.isr.len() < effective_min_isr(image, topic, state).0 {
         Health::ReadOnly
     } else {
         Health::Degraded
@@ -41,14 +46,13 @@ pub(super) fn health(image: &Image, topic: &Topic, state: &Partition) -> Health 
 }
 
 /// How many must be in sync (R3.20), and who says so. What only the files of nodes say is not known here.
-fn minimum(image: &Image, topic: &Topic, state: &Partition) -> (usize, ConfigResource) {
+fn effective_min_isr(image: &Image, topic: &Topic, state: &Partition) -> (usize, ConfigResource) {
     let given = |resource: ConfigResource| {
-        let count: usize = image
-            .config(&resource, MIN_IN_SYNC_REPLICAS)?
-            .trim()
-            .parse()
-            .ok()?;
-        Some((count.min(state.replicas.len() - state.adding.len()), resource))
+        let count: usize = image.config(&resource, MIN_ISR_CONFIG)?.trim().parse().ok()?;
+        Some((
+            count.min(state.replicas.len() - state.adding_replicas.len()),
+            resource,
+        ))
     };
     let own = given(ConfigResource::Topic(topic.name.clone()));
     own.or_else(|| given(ConfigResource::ClusterDefault))
@@ -56,68 +60,71 @@ fn minimum(image: &Image, topic: &Topic, state: &Partition) -> (usize, ConfigRes
 }
 
 /// Why a broker does not serve; `None` where it does.
-pub(super) fn absence(image: &Image, trail: &Trail, id: BrokerId) -> Option<Finding> {
-    let is = match image.brokers.get(&id) {
+pub(super) fn broker_unavailability(image: &Image, events: &EventIndex, id: BrokerId) -> Option<Finding> {
+    let status = match image.brokers.get(&id) {
         None => "is not registered",
         Some(broker) if broker.fenced => "is fenced",
         Some(broker) if broker.in_controlled_shutdown => "is in controlled shutdown",
         Some(_) => return None,
     };
     Some(Finding::with_reason(
-        format!("broker {id} {is}"),
-        trail.last(&Event::Standing(id)),
+        format!("broker {id} {status}"),
+        events.last_origin(&Event::BrokerState(id)),
     ))
 }
 
-struct Case<'a> {
+struct PartitionExplainer<'a> {
     image: &'a Image,
-    trail: &'a Trail,
+    events: &'a EventIndex,
     topic: &'a Topic,
     id: PartitionId,
     state: &'a Partition,
     name: String,
 }
 
-impl Case<'_> {
+impl PartitionExplainer<'_> {
     /// Why a replica can neither lead nor follow; `None` where it can.
-    fn hindrance(&self, id: BrokerId) -> Option<Finding> {
-        absence(self.image, self.trail, id).or_else(|| {
+    fn replica_unavailability(&self, id: BrokerId) -> Option<Finding> {
+        broker_unavailability(self.image, self.events, id).or_else(|| {
             let text = format!("the log directory of {} on broker {id} has failed", self.name);
-            let origin = self.trail.last(&Event::DirectoryFailed(id));
-            (!self.image.replica_is_online(self.state, id)).then(|| Finding::of(text, origin))
+            let origin = self.events.last_origin(&Event::DirectoryFailed(id));
+            (!self.image.is_replica_online(self.state, id)).then(|| Finding::new(text, origin))
         })
     }
 
     /// What ends the hindrance of one of these.
-    fn bring_back(&self, ids: &[BrokerId]) -> String {
-        let is_away = |id: &&BrokerId| absence(self.image, self.trail, **id).is_some();
-        match (ids.iter().filter(is_away).collect::<Vec<_>>().as_slice(), ids) {
+    fn recovery_hint(&self, ids: &[BrokerId]) -> String {
+        let is_unavailable = |id: &&BrokerId| broker_unavailability(self.image, self.events, **id).is_some();
+        match (
+            ids.iter().filter(is_unavailable).collect::<Vec<_>>().as_slice(),
+            ids,
+        ) {
             ([one], _) => format!("start broker {one}, or let it reach the controllers"),
             ([], [first, ..]) => format!("see to the failed disk of broker {first}, and restart it"),
-            (several, _) => format!("start one of the brokers {}", listed(several)),
+            (several, _) => format!("start one of the brokers {}", format_list(several)),
         }
     }
 
-    fn leaderless(&self) -> Explanation {
+    fn explain_leaderless(&self) -> Explanation {
         let Self {
-            state, name, trail, ..
+            state, name, events, ..
         } = self;
         let text = format!(
             "{name} has no leader; ISR {}, ELR {}",
-            listed(&state.in_sync),
-            listed(&state.eligible)
+            format_list(&state.isr),
+            format_list(&state.elr)
         );
-        let mut told = Explanation::of(
+        let mut explanation = Explanation::new(
             Health::Down,
-            Finding::of(text, trail.last(&Event::Leader(self.id))),
+            Finding::new(text, events.last_origin(&Event::Leader(self.id))),
         );
         for id in &state.replicas {
-            told.causes.extend(self.hindrance(*id));
-            if !state.has_everything(*id) {
+            explanation.causes.extend(self.replica_unavailability(*id));
+            if !state.is_in_isr_or_elr(*id) {
                 let text = format!("broker {id} is not eligible, it may lack committed records");
-                told.causes.push(Finding::with_reason(
+                explanation.causes.push(Finding::with_reason(
                     text,
-                    trail.last(&Event::LostTrust(self.id, *id)),
+                    events.last_origin(&Event::LostEligibility(self.id, *id)),
                 ));
             }
         }
@@ -125,102 +132,112 @@ impl Case<'_> {
             .replicas
             .iter()
             .copied()
-            .filter(|id| state.has_everything(*id))
+            .filter(|id| state.is_in_isr_or_elr(*id))
             .collect();
-        let last = state.last_known_leader.filter(|id| self.hindrance(*id).is_some());
+        let last = state
+            .last_known_leader
+            .filter(|id| self.replica_unavailability(*id).is_some());
         let preview =
             format!("`millrace partition recover {name} --preview` shows what an unclean election gives up");
-        let somebody_runs = state.replicas.iter().any(|id| self.hindrance(*id).is_none());
-        let otherwise = match somebody_runs {
+        let any_available = state
+            .replicas
+            .iter()
+            .any(|id| self.replica_unavailability(*id).is_none());
+        let fallback = match any_available {
             true => format!("; if it is gone for good, {preview}"),
             false => String::new(),
         };
-        told.next = Some(match (complete.as_slice(), last) {
+        explanation.next_step = Some(match (complete.as_slice(), last) {
             ([_, ..], _) => format!(
-                "{}: it has all that is committed, and leads at once{otherwise}",
-                self.bring_back(&complete)
+                "{}: it has all that is committed, and leads at once{fallback}",
+                self.recovery_hint(&complete)
             ),
             ([], Some(last)) => format!(
-                "{}: it led last, and leads again with what it has{otherwise}",
-                self.bring_back(&[last])
+                "{}: it led last, and leads again with what it has{fallback}",
+                self.recovery_hint(&[last])
             ),
-            ([], None) if somebody_runs => {
+            ([], None) if any_available => {
                 format!("nobody is known to have all that is committed; {preview}")
             }
-            ([], None) => format!("{}; then {preview}", self.bring_back(&state.replicas)),
+            ([], None) => format!("{}; then {preview}", self.recovery_hint(&state.replicas)),
         });
-        told
+        explanation
     }
 
-    fn led_by(&self, leader: BrokerId) -> Explanation {
+    fn explain_with_leader(&self, leader: BrokerId) -> Explanation {
         let Self {
-            state, name, trail, ..
+            state, name, events, ..
         } = self;
         let health = health(self.image, self.topic, state);
-        let (minimum, said_by) = minimum(self.image, self.topic, state);
+        let (min_isr, config_source) = effective_min_isr(self.image, self.topic, state);
         let sets = format!(
             "leader {leader}, ISR {} of {}",
-            listed(&state.in_sync),
-            listed(&state.replicas)
+            format_list(&state.isr),
+            format_list(&state.replicas)
         );
-        let (is, began) = match health {
-            Health::ReadOnly => ("refuses writes with acks=all", Event::InSync(self.id)),
+        let (status, event) = match health {
+            Health::ReadOnly => ("refuses writes with acks=all", Event::Isr(self.id)),
             _ if state.is_reassigning() => ("is being reassigned", Event::Reassignment(self.id)),
-            Health::Degraded => ("is under-replicated", Event::InSync(self.id)),
+            Health::Degraded => ("is under-replicated", Event::Isr(self.id)),
             _ => ("is well", Event::Leader(self.id)),
         };
-        let mut told = Explanation::of(
+        let mut explanation = Explanation::new(
             health,
-            Finding::of(format!("{name} {is}; {sets}"), trail.last(&began)),
+            Finding::new(format!("{name} {status}; {sets}"), events.last_origin(&event)),
         );
         if health == Health::ReadOnly {
-            let origin = trail.last(&Event::Config(said_by, MIN_IN_SYNC_REPLICAS.to_owned()));
-            told.causes.push(Finding::of(
-                format!("{MIN_IN_SYNC_REPLICAS} is {minimum}"),
-                origin,
-            ));
+            let origin = events.last_origin(&Event::Config(config_source, MIN_ISR_CONFIG.to_owned()));
+            explanation
+                .causes
+                .push(Finding::new(format!("{MIN_ISR_CONFIG} is {min_isr}"), origin));
         }
         let missing: Vec<BrokerId> = state
             .replicas
             .iter()
             .copied()
-            .filter(|id| !state.in_sync.contains(id))
+            .filter(|id| !state.isr.contains(id))
             .collect();
-        told.causes.extend(missing.iter().map(|id| self.out_of_sync(*id)));
-        if let Some(origin) = trail.last(&Event::UncleanElection(self.id)) {
-            told.causes
+        explanation
+            .causes
+            .extend(missing.iter().map(|id| self.explain_out_of_isr(*id)));
+        if let Some(origin) = events.last_origin(&Event::UncleanElection(self.id)) {
+            explanation
+                .causes
                 .push(Finding::with_reason("it had an unclean election", Some(origin)));
         }
-        let (hindered, running): (Vec<BrokerId>, Vec<BrokerId>) =
-            missing.iter().partition(|id| self.hindrance(**id).is_some());
+        let (unavailable, running): (Vec<BrokerId>, Vec<BrokerId>) = missing
+            .iter()
+            .partition(|id| self.replica_unavailability(**id).is_some());
         let preferred = state.replicas[0];
-        told.next = if !hindered.is_empty() {
-            Some(self.bring_back(&hindered))
+        explanation.next_step = if !unavailable.is_empty() {
+            Some(self.recovery_hint(&unavailable))
         } else if let Some(first) = running.first() {
             Some(format!(
                 "wait until broker {first} has caught up; if it does not, look at its disk, at its way to broker {leader} and at throttles"
             ))
         } else if leader != preferred {
             let text = format!("broker {leader} leads in place of the preferred broker {preferred}");
-            told.causes
-                .push(Finding::with_reason(text, trail.last(&Event::Leader(self.id))));
+            explanation.causes.push(Finding::with_reason(
+                text,
+                events.last_origin(&Event::Leader(self.id)),
+            ));
             Some("with auto.leader.rebalance.enable leadership goes back by itself; `kafka-leader-election --election-type preferred` does it now".to_owned())
         } else {
             None
         };
-        told
+        explanation
     }
 
-    fn out_of_sync(&self, id: BrokerId) -> Finding {
-        self.hindrance(id)
-            .unwrap_or_else(|| match self.state.adding.contains(&id) {
-                true => Finding::of(
+    fn explain_out_of_isr(&self, id: BrokerId) -> Finding {
+        self.replica_unavailability(id)
+            .unwrap_or_else(|| match self.state.adding_replicas.contains(&id) {
+                true => Finding::new(
                     format!("broker {id} is a new replica, and still copies"),
-                    self.trail.last(&Event::Reassignment(self.id)),
+                    self.events.last_origin(&Event::Reassignment(self.id)),
                 ),
                 false => Finding::with_reason(
                     format!("broker {id} runs, and has left the ISR"),
-                    self.trail.last(&Event::LeftInSync(self.id, id)),
+                    self.events.last_origin(&Event::LeftIsr(self.id, id)),
                 ),
             })
     }

@@ -14,17 +14,17 @@ use ids::{BrokerId, PartitionId};
 pub(super) enum Event {
     Registered(BrokerId),
     /// It was fenced, unfenced or unregistered, or began to shut down.
-    Standing(BrokerId),
+    BrokerState(BrokerId),
     DirectoryFailed(BrokerId),
     Cordoned(BrokerId),
     /// It was created or deleted.
     Topic(String),
     Leader(PartitionId),
     UncleanElection(PartitionId),
-    InSync(PartitionId),
-    LeftInSync(PartitionId, BrokerId),
+    Isr(PartitionId),
+    LeftIsr(PartitionId, BrokerId),
     /// It was in sync or eligible, and is neither.
-    LostTrust(PartitionId, BrokerId),
+    LostEligibility(PartitionId, BrokerId),
     Reassignment(PartitionId),
     Config(ConfigResource, String),
     Feature(String),
@@ -32,11 +32,11 @@ pub(super) enum Event {
 
 /// Empty where there is no history.
 #[derive(Clone, Debug, Default)]
-pub struct Trail(BTreeMap<Event, Arc<Origin>>);
+pub struct EventIndex(BTreeMap<Event, Arc<Origin>>);
 
-impl Trail {
+impl EventIndex {
     /// Takes in the next step.
-    pub fn note(&mut self, step: &Step) {
+    pub fn record_step(&mut self, step: &Step) {
         let Step {
             before,
             after,
@@ -44,18 +44,18 @@ impl Trail {
             origin,
         } = step;
         let mut events = Vec::new();
-        for (id, is) in &delta.brokers {
-            of_broker(
+        for (id, new) in &delta.brokers {
+            broker_events(
                 *id,
                 before.brokers.get(id).map(AsRef::as_ref),
-                is.as_deref(),
+                new.as_deref(),
                 &mut events,
             );
         }
         let topics = delta.topics_created.values().chain(delta.topics_deleted.values());
         events.extend(topics.map(|topic| Event::Topic(topic.name.clone())));
         for (id, change) in &delta.partitions {
-            of_partition(*id, change, &mut events);
+            partition_events(*id, change, &mut events);
         }
         for (resource, values) in &delta.configs {
             let keys = values.iter().flat_map(|values| values.keys());
@@ -71,39 +71,40 @@ impl Trail {
         }
     }
 
-    pub(super) fn last(&self, event: &Event) -> Option<&Arc<Origin>> {
+    pub(super) fn last_origin(&self, event: &Event) -> Option<&Arc<Origin>> {
         self.0.get(event)
     }
 }
 
-fn of_broker(id: BrokerId, was: Option<&Broker>, is: Option<&Broker>, events: &mut Vec<Event>) {
-    let differs = |part: fn(&Broker) -> (i64, bool, bool)| was.map(part) != is.map(part);
+fn broker_events(id: BrokerId, old: Option<&Broker>, new: Option<&Broker>, events: &mut Vec<Event>) {
+    let differs = |part: fn(&Broker) -> (i64, bool, bool)| old.map(part) != new.map(part);
     if differs(|it| (it.epoch.0, it.fenced, it.in_controlled_shutdown)) {
-        events.push(Event::Standing(id));
+        events.push(Event::BrokerState(id));
     }
-    let Some(is) = is else { return };
-    match was {
-        Some(was) if was.epoch == is.epoch => {
-            events
-                .extend((is.directories.len() < was.directories.len()).then_some(Event::DirectoryFailed(id)));
+    let Some(new) = new else { return };
+    match old {
+        Some(old) if old.epoch == new.epoch => {
+            events.extend(
+                (new.directories.len() < old.directories.len()).then_some(Event::DirectoryFailed(id)),
+            );
         }
         _ => events.push(Event::Registered(id)),
     }
-    if was.is_none_or(|was| was.cordoned != is.cordoned) {
+    if old.is_none_or(|old| old.cordoned != new.cordoned) {
         events.push(Event::Cordoned(id));
     }
 }
 
-fn of_partition(id: PartitionId, change: &PartitionDelta, events: &mut Vec<Event>) {
-    let (Some(was), is) = (&change.before, &change.after) else {
+fn partition_events(id: PartitionId, change: &PartitionDelta, events: &mut Vec<Event>) {
+    let (Some(old), new) = (&change.before, &change.after) else {
         return;
     };
     let happened = [
-        (was.leader != is.leader, Event::Leader(id)),
-        (is.was_elected_uncleanly(was), Event::UncleanElection(id)),
-        (was.in_sync != is.in_sync, Event::InSync(id)),
+        (old.leader != new.leader, Event::Leader(id)),
+        (new.was_elected_uncleanly(old), Event::UncleanElection(id)),
+        (old.isr != new.isr, Event::Isr(id)),
         (
-            is.is_reassigning() && was.replicas != is.replicas,
+            new.is_reassigning() && old.replicas != new.replicas,
             Event::Reassignment(id),
         ),
     ];
@@ -112,11 +113,11 @@ fn of_partition(id: PartitionId, change: &PartitionDelta, events: &mut Vec<Event
             .into_iter()
             .filter_map(|(has, event)| has.then_some(event)),
     );
-    let left = was.in_sync.iter().filter(|broker| !is.in_sync.contains(broker));
-    events.extend(left.map(|broker| Event::LeftInSync(id, *broker)));
-    let lost = was
+    let left = old.isr.iter().filter(|broker| !new.isr.contains(broker));
+    events.extend(left.map(|broker| Event::LeftIsr(id, *broker)));
+    let lost = old
         .replicas
         .iter()
-        .filter(|broker| was.has_everything(**broker) && !is.has_everything(**broker));
-    events.extend(lost.map(|broker| Event::LostTrust(id, *broker)));
+        .filter(|broker| old.is_in_isr_or_elr(**broker) && !new.is_in_isr_or_elr(**broker));
+    events.extend(lost.map(|broker| Event::LostEligibility(id, *broker)));
 }

@@ -11,14 +11,14 @@ pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 /// At level 2 clients give each transaction an epoch of its own, and leave the adding of partitions to brokers.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
-/// Gates the records that Kafka lacks, or that the first release did; [`super::Need`] says which.
+/// Gates the records that Kafka lacks, or that the first release did; [`super::RequiredLevel`] says which.
 pub const MILLRACE_VERSION: &str = "millrace.version";
 
 /// Kafka's level of the quorum. Voters can always change here.
 pub const KRAFT_VERSION: &str = "kraft.version";
 
 /// The configuration key that decides how many in-sync replicas a write needs.
-pub const MIN_IN_SYNC_REPLICAS: &str = "min.insync.replicas";
+pub const MIN_ISR_CONFIG: &str = "min.insync.replicas";
 
 /// 4.0-IV3, the lowest `metadata.version` that Millrace runs with.
 pub const METADATA_VERSION_MIN: i16 = 25;
@@ -27,10 +27,10 @@ pub const METADATA_VERSION_MIN: i16 = 25;
 pub const METADATA_VERSION_MAX: i16 = 33;
 
 /// The levels that a node can run with, sorted by name.
-pub type Ranges = Vec<(String, LevelRange)>;
+pub type SupportedFeatures = Vec<(String, LevelRange)>;
 
 /// Kafka's features that are not served, with their highest levels.
-const UNSERVED: &[(&str, i16)] = &[
+const UNSUPPORTED: &[(&str, i16)] = &[
     ("group.version", 1),
     (KRAFT_VERSION, 1),
     ("share.version", 2),
@@ -38,9 +38,9 @@ const UNSERVED: &[(&str, i16)] = &[
 ];
 
 /// 4.1-IV0: a cluster that begins with it, or later, keeps eligible leader replicas.
-const ELIGIBLE_BY_DEFAULT: i16 = 26;
+const ELR_DEFAULT_SINCE: i16 = 26;
 
-const SERVED: &[(&str, LevelRange)] = &[
+const SUPPORTED: &[(&str, LevelRange)] = &[
     (ELIGIBLE_LEADER_REPLICAS, LevelRange { min: 0, max: 1 }),
     (
         METADATA_VERSION,
@@ -75,8 +75,8 @@ enum MetadataFormat {
 
 /// What this build can run with, sorted by name. Brokers register with it.
 #[must_use]
-pub fn served() -> Ranges {
-    SERVED
+pub fn supported_features() -> SupportedFeatures {
+    SUPPORTED
         .iter()
         .map(|(name, range)| ((*name).to_owned(), *range))
         .collect()
@@ -84,7 +84,7 @@ pub fn served() -> Ranges {
 
 /// What every release runs, and so a controller that does not say what it does.
 #[must_use]
-pub fn first_release() -> Ranges {
+pub fn first_release_features() -> SupportedFeatures {
     let levels = [(ELIGIBLE_LEADER_REPLICAS, 0, 1), (METADATA_VERSION, 25, 33)];
     levels
         .map(|(name, min, max)| (name.to_owned(), LevelRange { min, max }))
@@ -93,24 +93,24 @@ pub fn first_release() -> Ranges {
 
 /// The levels that Kafka has of a feature that is not served.
 #[must_use]
-pub fn unserved_range(name: &str) -> Option<LevelRange> {
-    let (_, max) = UNSERVED.iter().find(|(unserved, _)| *unserved == name)?;
+pub fn unsupported_range(name: &str) -> Option<LevelRange> {
+    let (_, max) = UNSUPPORTED.iter().find(|(unsupported, _)| *unsupported == name)?;
     Some(LevelRange { min: 0, max: *max })
 }
 
 /// The levels of one feature, if it is served.
 #[must_use]
-pub fn range(name: &str) -> Option<LevelRange> {
-    SERVED
+pub fn supported_range(name: &str) -> Option<LevelRange> {
+    SUPPORTED
         .iter()
-        .find(|(served, _)| *served == name)
+        .find(|(supported, _)| *supported == name)
         .map(|(_, range)| *range)
 }
 
 /// Whether this build can run with a feature at a level; an unserved feature can only be off.
 #[must_use]
 pub fn is_supported(name: &str, level: i16) -> bool {
-    range(name).map_or(level == 0, |range| range.contains(level))
+    supported_range(name).map_or(level == 0, |range| range.contains(level))
 }
 
 /// The release name of a `metadata.version` (`4.4-IV2`).
@@ -124,7 +124,7 @@ pub fn metadata_version_name(level: i16) -> Option<&'static str> {
 
 /// A level as Kafka's tools print it.
 #[must_use]
-pub fn shown(name: &str, level: i16) -> String {
+pub fn format_level(name: &str, level: i16) -> String {
     let release = metadata_version_name(level).filter(|_| name == METADATA_VERSION);
     release.map_or_else(|| level.to_string(), str::to_owned)
 }
@@ -134,9 +134,9 @@ pub fn shown(name: &str, level: i16) -> String {
 ///
 /// # Errors
 /// What is allowed.
-pub fn level_named(name: &str, text: &str) -> Result<i16, String> {
-    let Some(levels) = range(name) else {
-        let names: Vec<&str> = SERVED.iter().map(|(name, _)| *name).collect();
+pub fn parse_level(name: &str, text: &str) -> Result<i16, String> {
+    let Some(levels) = supported_range(name) else {
+        let names: Vec<&str> = SUPPORTED.iter().map(|(name, _)| *name).collect();
         return Err(format!(
             "{name:?} is no feature that is served; these are {}",
             names.join(", ")
@@ -145,18 +145,18 @@ pub fn level_named(name: &str, text: &str) -> Result<i16, String> {
     let text = text.trim();
     // 4.4.0 is of release 4.4.
     let release = text.splitn(3, '.').take(2).collect::<Vec<_>>().join(".");
-    let is_meant =
+    let matches_release =
         |known: &str| known.eq_ignore_ascii_case(text) || known.split('-').next() == Some(&release);
     let by_release = METADATA_VERSIONS
         .iter()
         .rev()
-        .find(|(_, known, _)| name == METADATA_VERSION && is_meant(known));
+        .find(|(_, known, _)| name == METADATA_VERSION && matches_release(known));
     let level = by_release.map(|(level, ..)| *level).or_else(|| text.parse().ok());
     level.filter(|level| levels.contains(*level)).ok_or_else(|| {
         format!(
             "this release runs {name} {} to {}, not {text:?}",
-            shown(name, levels.min),
-            shown(name, levels.max)
+            format_level(name, levels.min),
+            format_level(name, levels.max)
         )
     })
 }
@@ -174,31 +174,31 @@ pub fn format_changes(from: i16, to: i16) -> impl Iterator<Item = i16> {
 /// What an empty log starts from (R5.31, R5.61): the `wanted` levels, else the newest that go with the `metadata.version`; and
 /// with eligible leader replicas on, the cluster-wide `min.insync.replicas` that they are computed with.
 #[must_use]
-pub fn bootstrap_records(min_in_sync_replicas: u32, wanted: &[(String, i16)]) -> Vec<Record> {
+pub fn bootstrap_records(min_isr: u32, requested: &[(String, i16)]) -> Vec<Record> {
     let given = |name: &str| {
-        wanted
+        requested
             .iter()
-            .find(|(wanted, _)| wanted == name)
+            .find(|(requested, _)| requested == name)
             .map(|(_, level)| *level)
     };
     let version = given(METADATA_VERSION).unwrap_or(METADATA_VERSION_MAX);
-    let eligible = given(ELIGIBLE_LEADER_REPLICAS).unwrap_or((ELIGIBLE_BY_DEFAULT <= version).into());
-    let mut levels = vec![(METADATA_VERSION, version), (ELIGIBLE_LEADER_REPLICAS, eligible)];
-    let others = SERVED
+    let elr = given(ELIGIBLE_LEADER_REPLICAS).unwrap_or((ELR_DEFAULT_SINCE <= version).into());
+    let mut levels = vec![(METADATA_VERSION, version), (ELIGIBLE_LEADER_REPLICAS, elr)];
+    let others = SUPPORTED
         .iter()
         .filter(|(name, _)| ![METADATA_VERSION, ELIGIBLE_LEADER_REPLICAS].contains(name));
     levels.extend(others.map(|(name, range)| (*name, given(name).unwrap_or(range.max))));
-    let on = levels.into_iter().filter(|(_, level)| 0 < *level);
-    let set = on.map(|(name, level)| Record::FeatureLevelSet {
+    let enabled = levels.into_iter().filter(|(_, level)| 0 < *level);
+    let set = enabled.map(|(name, level)| Record::FeatureLevelSet {
         name: name.to_owned(),
         level,
     });
-    let minimum = (0 < eligible).then(|| Record::ConfigChanged {
+    let min_isr_record = (0 < elr).then(|| Record::ConfigChanged {
         resource: ConfigResource::ClusterDefault,
-        key: MIN_IN_SYNC_REPLICAS.to_owned(),
-        value: Some(min_in_sync_replicas.to_string()),
+        key: MIN_ISR_CONFIG.to_owned(),
+        value: Some(min_isr.to_string()),
     });
-    set.chain(minimum).collect()
+    set.chain(min_isr_record).collect()
 }
 
 impl LevelRange {
@@ -222,26 +222,26 @@ mod tests {
         assert_eq!(image.feature_level(METADATA_VERSION), 33);
         assert_eq!(image.feature_level(ELIGIBLE_LEADER_REPLICAS), 1);
         assert_eq!(image.feature_level(TRANSACTION_VERSION), 2);
-        let minimum = image.config(&ConfigResource::ClusterDefault, MIN_IN_SYNC_REPLICAS);
-        assert_eq!(minimum, Some("2"));
+        let min_isr_record = image.config(&ConfigResource::ClusterDefault, MIN_ISR_CONFIG);
+        assert_eq!(min_isr_record, Some("2"));
     }
 
     #[test]
     fn a_level_is_named_as_kafkas_tools_take_it() {
         let named =
-            ["4.1", " 4.1.2", "4.1-iv0", "26"].map(|text| level_named(METADATA_VERSION, text).unwrap());
+            ["4.1", " 4.1.2", "4.1-iv0", "26"].map(|text| parse_level(METADATA_VERSION, text).unwrap());
         assert_eq!(named, [27, 27, 26, 26]);
         for text in ["3.9", "4.5", "4.1-IV7", "24", "", "4"] {
             assert!(
-                level_named(METADATA_VERSION, text)
+                parse_level(METADATA_VERSION, text)
                     .unwrap_err()
                     .contains("4.0-IV3 to 4.4-IV2"),
                 "{text}"
             );
         }
-        assert!(level_named(TRANSACTION_VERSION, "4.1").is_err());
+        assert!(parse_level(TRANSACTION_VERSION, "4.1").is_err());
         assert!(
-            level_named("group.version", "1")
+            parse_level("group.version", "1")
                 .unwrap_err()
                 .contains(MILLRACE_VERSION)
         );
@@ -250,10 +250,10 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn whatever_is_taken_for_a_level_is_served_and_is_read_as_it_is_shown(text in "[0-9.]{0,5}(-IV[0-9])?|.*") {
-            for (name, _) in SERVED {
-                if let Ok(level) = level_named(name, &text) {
+            for (name, _) in SUPPORTED {
+                if let Ok(level) = parse_level(name, &text) {
                     assert!(is_supported(name, level));
-                    assert_eq!(level_named(name, &shown(name, level)), Ok(level));
+                    assert_eq!(parse_level(name, &format_level(name, level)), Ok(level));
                 }
             }
         }

@@ -7,7 +7,8 @@ mod needs;
 
 pub use levels::{
     ELIGIBLE_LEADER_REPLICAS, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_MAX, METADATA_VERSION_MIN,
-    MILLRACE_VERSION, MIN_IN_SYNC_REPLICAS, Ranges, TRANSACTION_VERSION, bootstrap_records, first_release,
-    format_changes, is_supported, level_named, metadata_version_name, range, served, shown, unserved_range,
+    MILLRACE_VERSION, MIN_ISR_CONFIG, SupportedFeatures, TRANSACTION_VERSION, bootstrap_records,
+    first_release_features, format_changes, format_level, is_supported, metadata_version_name, parse_level,
+    supported_features, supported_range, unsupported_range,
 };
-pub use needs::Need;
+pub use needs::RequiredLevel;

@@ -9,7 +9,7 @@ use super::step::{Origin, Step};
 /// The last change of each value at a path and below, also of those that are gone.
 #[derive(Clone, Debug)]
 pub struct Blame {
-    under: Path,
+    prefix: Path,
     /// The value, and where it comes from if that is known.
     pub last: BTreeMap<Path, (Option<String>, Option<Arc<Origin>>)>,
 }
@@ -17,14 +17,14 @@ pub struct Blame {
 impl Blame {
     /// Before any step.
     #[must_use]
-    pub fn of(under: Path) -> Self {
+    pub fn new(prefix: Path) -> Self {
         let last = BTreeMap::new();
-        Self { under, last }
+        Self { prefix, last }
     }
 
     /// Takes in the next step.
-    pub fn note(&mut self, step: &Step) {
-        for change in step.changes(&self.under) {
+    pub fn record_step(&mut self, step: &Step) {
+        for change in step.changes(&self.prefix) {
             self.last.insert(change.path, (change.after, step.origin.clone()));
         }
     }

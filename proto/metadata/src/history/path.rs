@@ -13,13 +13,13 @@ impl Path {
     #[must_use]
     pub fn join(&self, name: impl Display) -> Self {
         let mut text = format!("{}/", self.0);
-        for letter in name.to_string().chars() {
-            if letter == '/' || letter == '%' || letter.is_control() {
-                for byte in letter.encode_utf8(&mut [0; 4]).bytes() {
+        for ch in name.to_string().chars() {
+            if ch == '/' || ch == '%' || ch.is_control() {
+                for byte in ch.encode_utf8(&mut [0; 4]).bytes() {
                     write!(text, "%{byte:02X}").expect("writing to a string cannot fail");
                 }
             } else {
-                text.push(letter);
+                text.push(ch);
             }
         }
         Self(text)
@@ -27,31 +27,31 @@ impl Path {
 
     /// Whether this is `folder` or lies below it.
     #[must_use]
-    pub fn is_within(&self, folder: &Self) -> bool {
-        let rest = self.0.strip_prefix(&folder.0);
+    pub fn starts_with(&self, ancestor: &Self) -> bool {
+        let rest = self.0.strip_prefix(&ancestor.0);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
     /// Whether anything lies within both.
     #[must_use]
-    pub fn meets(&self, other: &Self) -> bool {
-        self.is_within(other) || other.is_within(self)
+    pub fn overlaps(&self, other: &Self) -> bool {
+        self.starts_with(other) || other.starts_with(self)
     }
 
     /// Its first name; none of the root.
     #[must_use]
-    pub fn top(&self) -> Option<&str> {
+    pub fn first_segment(&self) -> Option<&str> {
         self.0.split('/').nth(1)
     }
 
-    fn names(&self) -> impl Iterator<Item = (Option<u64>, &str)> {
+    fn segments(&self) -> impl Iterator<Item = (Option<u64>, &str)> {
         self.0.split('/').map(|name| (name.parse().ok(), name))
     }
 }
 
 impl Ord for Path {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.names().cmp(other.names())
+        self.segments().cmp(other.segments())
     }
 }
 
@@ -90,19 +90,19 @@ mod tests {
 
     #[test]
     fn a_folder_holds_whole_names_only_and_numbers_sort_as_numbers() {
-        assert!(path("/topics/orders/id").is_within(&path("topics/orders/")));
-        assert!(!path("/topics/orders2").is_within(&path("/topics/orders")));
-        assert!(path("/a").is_within(&path("/")));
+        assert!(path("/topics/orders/id").starts_with(&path("topics/orders/")));
+        assert!(!path("/topics/orders2").starts_with(&path("/topics/orders")));
+        assert!(path("/a").starts_with(&path("/")));
         assert!(path("/a/2/z") < path("/a/10/b"));
     }
 
     proptest! {
         #[test]
         fn any_name_is_one_level_and_is_read_as_it_is_shown(name in "(?s).+", other in "(?s).+") {
-            let (folder, shown) = (path("/groups"), path("/groups").join(&name).to_string());
-            prop_assert_eq!(path(&shown), folder.join(&name));
-            prop_assert!(!shown.contains(char::is_control));
-            prop_assert_eq!(folder.join(&name).meets(&folder.join(&other)), name == other);
+            let (ancestor, display) = (path("/groups"), path("/groups").join(&name).to_string());
+            prop_assert_eq!(path(&display), ancestor.join(&name));
+            prop_assert!(!display.contains(char::is_control));
+            prop_assert_eq!(ancestor.join(&name).overlaps(&ancestor.join(&other)), name == other);
         }
     }
 }

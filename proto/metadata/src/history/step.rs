@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::path::Path;
 use super::tree::{Change, changes};
 use crate::batch::{MetadataBatch, Provenance};
-use crate::delta::{Delta, Touched};
+use crate::delta::{ChangedKeys, Delta};
 use crate::image::Image;
 use crate::replay::ReplayError;
 use ids::MetadataOffset;
@@ -16,7 +16,7 @@ pub struct Origin {
     /// Of the last record of its batch: the first offset at which it is seen.
     pub offset: MetadataOffset,
     /// Who asked.
-    pub by: Provenance,
+    pub provenance: Provenance,
 }
 
 /// From one state of the metadata to the next.
@@ -37,16 +37,16 @@ impl Step {
     ///
     /// # Errors
     /// When it contradicts the state before it.
-    pub fn by_batch(before: &Image, batch: &MetadataBatch) -> Result<Self, ReplayError> {
-        let (mut after, mut touched) = (before.clone(), Touched::default());
+    pub fn from_batch(before: &Image, batch: &MetadataBatch) -> Result<Self, ReplayError> {
+        let (mut after, mut touched) = (before.clone(), ChangedKeys::default());
         after.next_offset = batch.base_offset;
-        after.apply_gathering(batch, batch.decided_in_term, &mut touched)?;
+        after.apply_tracked(batch, batch.decided_in_term, &mut touched)?;
         let origin = Origin {
             offset: MetadataOffset(after.next_offset.0 - 1),
-            by: batch.provenance.clone(),
+            provenance: batch.provenance.clone(),
         };
         Ok(Self {
-            delta: Delta::gathered(&touched, before, &after),
+            delta: Delta::from_changed_keys(&touched, before, &after),
             before: before.clone(),
             after,
             origin: Some(Arc::new(origin)),
@@ -55,7 +55,7 @@ impl Step {
 
     /// To a state of which it is not known how it came about.
     #[must_use]
-    pub fn over_a_gap(before: &Image, after: Image) -> Self {
+    pub fn from_gap(before: &Image, after: Image) -> Self {
         Self {
             delta: Delta::between(before, &after),
             before: before.clone(),
@@ -66,7 +66,7 @@ impl Step {
 
     /// What it changed at a path and below.
     #[must_use]
-    pub fn changes(&self, under: &Path) -> Vec<Change> {
-        changes(&self.before, &self.after, &self.delta, under)
+    pub fn changes(&self, prefix: &Path) -> Vec<Change> {
+        changes(&self.before, &self.after, &self.delta, prefix)
     }
 }

@@ -6,10 +6,10 @@ use std::fmt::{self, Display};
 use bytes::Bytes;
 
 use super::path::Path;
-use crate::access::{Access, EntityKind, EntityName, QuotaEntity};
+use crate::access::{EntityKind, EntityName, QuotaEntity, SecurityImage};
 use crate::config::is_secret;
 use crate::delta::Delta;
-use crate::feature::shown;
+use crate::feature::format_level;
 use crate::image::{Image, Partition};
 use crate::record::{ConfigResource, LeaderRecovery};
 use ids::{BrokerId, PartitionId};
@@ -42,19 +42,19 @@ impl Display for Change {
 
 /// What `delta` changes at a path and below, in the order of paths.
 #[must_use]
-pub fn changes(before: &Image, after: &Image, delta: &Delta, under: &Path) -> Vec<Change> {
-    let [mut old, new] = [before, after].map(|image| Leaves::of(image, delta, under));
+pub fn changes(before: &Image, after: &Image, delta: &Delta, prefix: &Path) -> Vec<Change> {
+    let [mut old, new] = [before, after].map(|image| LeafCollector::collect(image, delta, prefix));
     let mut changes = Vec::new();
-    for (path, is) in new {
-        let was = old.remove(&path);
-        if was.as_ref() != Some(&is) {
-            let (before, after) = (was.map(|was| was.shown), Some(is.shown));
+    for (path, current) in new {
+        let previous = old.remove(&path);
+        if previous.as_ref() != Some(&current) {
+            let (before, after) = (previous.map(|previous| previous.display), Some(current.display));
             changes.push(Change { path, before, after });
         }
     }
-    changes.extend(old.into_iter().map(|(path, was)| Change {
+    changes.extend(old.into_iter().map(|(path, previous)| Change {
         path,
-        before: Some(was.shown),
+        before: Some(previous.display),
         after: None,
     }));
     changes.sort_by(|one, other| one.path.cmp(&other.path));
@@ -63,43 +63,46 @@ pub fn changes(before: &Image, after: &Image, delta: &Delta, under: &Path) -> Ve
 
 /// The values at a path and below.
 #[must_use]
-pub fn values(image: &Image, under: &Path) -> Vec<(Path, String)> {
-    let leaves = Leaves::of(image, &Delta::between(&Image::default(), image), under);
+pub fn values(image: &Image, prefix: &Path) -> Vec<(Path, String)> {
+    let leaves = LeafCollector::collect(image, &Delta::between(&Image::default(), image), prefix);
     leaves
         .into_iter()
-        .map(|(path, leaf)| (path, leaf.shown))
+        .map(|(path, leaf)| (path, leaf.display))
         .collect()
 }
 
 #[derive(PartialEq, Eq)]
 struct Leaf {
-    shown: String,
+    display: String,
     /// Only compared.
     secret: Bytes,
 }
 
-struct Leaves<'a> {
+struct LeafCollector<'a> {
     image: &'a Image,
-    under: &'a Path,
+    prefix: &'a Path,
     found: BTreeMap<Path, Leaf>,
 }
 
-impl<'a> Leaves<'a> {
+impl<'a> LeafCollector<'a> {
     /// Those of an image that a delta is about.
-    fn of(image: &'a Image, delta: &Delta, under: &'a Path) -> BTreeMap<Path, Leaf> {
+    fn collect(image: &'a Image, delta: &Delta, prefix: &'a Path) -> BTreeMap<Path, Leaf> {
         let found = BTreeMap::new();
-        let mut leaves = Self { image, under, found };
+        let mut leaves = Self { image, prefix, found };
         for name in delta
             .features
             .keys()
             .filter(|name| image.features.contains_key(*name))
         {
-            leaves.put(top("features").join(name), shown(name, image.feature_level(name)));
+            leaves.put(
+                root_path("features").join(name),
+                format_level(name, image.feature_level(name)),
+            );
         }
         delta.brokers.keys().for_each(|id| leaves.broker(*id));
         for id in delta.topics_created.keys().chain(delta.topics_deleted.keys()) {
             if let Some(topic) = image.topics.get(id) {
-                leaves.put(top("topics").join(&topic.name).join("id"), id);
+                leaves.put(root_path("topics").join(&topic.name).join("id"), id);
             }
         }
         let deleted = delta.topics_deleted.values().flat_map(|topic| {
@@ -116,11 +119,11 @@ impl<'a> Leaves<'a> {
             .chain(deleted)
             .for_each(|id| leaves.partition(id));
         delta.configs.keys().for_each(|resource| leaves.configs(resource));
-        if delta.access.is_some() {
-            leaves.access(&image.access);
+        if delta.security.is_some() {
+            leaves.security(&image.security);
         }
         if delta.next_producer_id.is_some() {
-            leaves.put(top("producer-ids").join("next"), image.next_producer_id);
+            leaves.put(root_path("producer-ids").join("next"), image.next_producer_id);
         }
         leaves.found
     }
@@ -130,9 +133,9 @@ impl<'a> Leaves<'a> {
     }
 
     fn put_secret(&mut self, path: Path, value: impl Display, secret: Bytes) {
-        if path.is_within(self.under) {
-            let shown = value.to_string();
-            self.found.insert(path, Leaf { shown, secret });
+        if path.starts_with(self.prefix) {
+            let display = value.to_string();
+            self.found.insert(path, Leaf { display, secret });
         }
     }
 
@@ -145,7 +148,7 @@ impl<'a> Leaves<'a> {
     }
 
     fn broker(&mut self, id: BrokerId) {
-        let (at, image) = (top("brokers").join(id), self.image);
+        let (at, image) = (root_path("brokers").join(id), self.image);
         let Some(broker) = image.brokers.get(&id) else {
             return;
         };
@@ -176,8 +179,11 @@ impl<'a> Leaves<'a> {
         let (Some(topic), Some(partition)) = (image.topics.get(&id.topic), image.partition(id)) else {
             return;
         };
-        let at = top("topics").join(&topic.name).join("partitions").join(id.index);
-        if !at.meets(self.under) {
+        let at = root_path("topics")
+            .join(&topic.name)
+            .join("partitions")
+            .join(id.index);
+        if !at.overlaps(self.prefix) {
             return;
         }
         let Partition { leader, recovery, .. } = partition.as_ref();
@@ -188,11 +194,11 @@ impl<'a> Leaves<'a> {
         self.put(at.join("leader-epoch"), partition.leader_epoch);
         self.put_list(at.join("replicas"), &partition.replicas);
         self.put_list(at.join("directories"), &partition.directories);
-        self.put_list(at.join("isr"), &partition.in_sync);
-        self.put_list(at.join("elr"), &partition.eligible);
+        self.put_list(at.join("isr"), &partition.isr);
+        self.put_list(at.join("elr"), &partition.elr);
         self.put_list(at.join("last-known-leader"), partition.last_known_leader);
-        self.put_list(at.join("adding"), &partition.adding);
-        self.put_list(at.join("removing"), &partition.removing);
+        self.put_list(at.join("adding"), &partition.adding_replicas);
+        self.put_list(at.join("removing"), &partition.removing_replicas);
         self.put_list(
             at.join("recovering"),
             (*recovery == LeaderRecovery::Recovering).then_some(true),
@@ -201,11 +207,11 @@ impl<'a> Leaves<'a> {
 
     fn configs(&mut self, resource: &ConfigResource) {
         let at = match resource {
-            ConfigResource::Topic(name) => top("topics").join(name),
-            ConfigResource::Broker(id) => top("brokers").join(id),
-            ConfigResource::ClusterDefault => top("brokers").join("default"),
-            ConfigResource::Group(name) => top("groups").join(name),
-            ConfigResource::ClientMetrics(name) => top("client-metrics").join(name),
+            ConfigResource::Topic(name) => root_path("topics").join(name),
+            ConfigResource::Broker(id) => root_path("brokers").join(id),
+            ConfigResource::ClusterDefault => root_path("brokers").join("default"),
+            ConfigResource::Group(name) => root_path("groups").join(name),
+            ConfigResource::ClientMetrics(name) => root_path("client-metrics").join(name),
         };
         let image = self.image;
         for (key, value) in image.configs.get(resource).into_iter().flat_map(|it| it.iter()) {
@@ -217,26 +223,30 @@ impl<'a> Leaves<'a> {
         }
     }
 
-    fn access(&mut self, access: &Access) {
-        for acl in access.acls.iter().take_while(|_| top("acls").meets(self.under)) {
-            let resource = top("acls")
+    fn security(&mut self, security: &SecurityImage) {
+        for acl in security
+            .acls
+            .iter()
+            .take_while(|_| root_path("acls").overlaps(self.prefix))
+        {
+            let resource = root_path("acls")
                 .join(acl.resource_type)
                 .join(acl.pattern_type)
                 .join(&acl.name);
-            let rule = resource.join(&acl.principal).join(&acl.host).join(acl.operation);
-            self.put(rule.join(acl.permission), true);
+            let acl_path = resource.join(&acl.principal).join(&acl.host).join(acl.operation);
+            self.put(acl_path.join(acl.permission), true);
         }
-        for (entity, limits) in access.quotas.iter() {
+        for (entity, limits) in security.quotas.iter() {
             for (key, rate) in limits {
-                self.put(whose(entity).join(key.name()), rate.get());
+                self.put(quota_path(entity).join(key.name()), rate.get());
             }
         }
-        for (user, credentials) in access.scram.iter() {
+        for (user, credentials) in security.scram.iter() {
             for (mechanism, it) in credentials {
-                let shown = format!("(secret, {} iterations)", it.iterations);
+                let display = format!("(secret, {} iterations)", it.iterations);
                 self.put_secret(
-                    top("users").join(user).join(mechanism.name()),
-                    shown,
+                    root_path("users").join(user).join(mechanism.name()),
+                    display,
                     it.stored_key.clone(),
                 );
             }
@@ -244,15 +254,15 @@ impl<'a> Leaves<'a> {
     }
 }
 
-fn top(name: &str) -> Path {
+fn root_path(name: &str) -> Path {
     Path::default().join(name)
 }
 
-fn whose(entity: &QuotaEntity) -> Path {
-    let down = |at: Path, kind: EntityKind| match entity.part(kind) {
+fn quota_path(entity: &QuotaEntity) -> Path {
+    let descend = |at: Path, kind: EntityKind| match entity.component(kind) {
         None => at,
         Some(EntityName::Default) => at.join(format!("default-{}", kind.name())),
         Some(EntityName::Named(name)) => at.join(kind.name()).join(name),
     };
-    EntityKind::ALL.into_iter().fold(top("quotas"), down)
+    EntityKind::ALL.into_iter().fold(root_path("quotas"), descend)
 }

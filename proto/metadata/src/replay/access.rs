@@ -1,33 +1,33 @@
 //! Records about who may do what, and how much.
 
-use super::contradiction::Contradiction;
-use super::touched::Touched;
+use super::contradiction::ReplayErrorKind;
+use super::touched::ChangedKeys;
 use crate::image::Image;
 use crate::record::Record;
 
 impl Image {
     /// Carries out a record about rules, quotas or credentials.
-    pub(super) fn access_changed(
+    pub(super) fn replay_security(
         &mut self,
         record: &Record,
-        touched: &mut Touched,
-    ) -> Result<(), Contradiction> {
-        let access = &mut self.access;
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
+        let security = &mut self.security;
         match record {
-            Record::AclAdded(acl) if !access.acls.insert(acl.clone()) => {
-                return Err(Contradiction::AclExists);
+            Record::AclAdded(acl) if !security.acls.insert(acl.clone()) => {
+                return Err(ReplayErrorKind::AclExists);
             }
-            Record::AclRemoved(acl) if !access.acls.remove(acl) => return Err(Contradiction::UnknownAcl),
-            Record::QuotaSet { entity, key, rate } => access.quotas.set(entity.clone(), *key, *rate),
+            Record::AclRemoved(acl) if !security.acls.remove(acl) => return Err(ReplayErrorKind::UnknownAcl),
+            Record::QuotaSet { entity, key, rate } => security.quotas.set(entity.clone(), *key, *rate),
             Record::ScramCredentialSet {
                 user,
                 mechanism,
                 credential,
-            } => access.scram.set(user, *mechanism, credential.clone()),
-            Record::AccessBegun => access.is_begun = true,
+            } => security.scram.set(user, *mechanism, credential.clone()),
+            Record::AccessBegun => security.is_bootstrapped = true,
             _ => {}
         }
-        touched.access = true;
+        touched.security = true;
         Ok(())
     }
 }

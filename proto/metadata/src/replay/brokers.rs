@@ -2,51 +2,51 @@
 
 use std::sync::Arc;
 
-use super::Contradiction;
-use super::touched::Touched;
+use super::ReplayErrorKind;
+use super::touched::ChangedKeys;
 use crate::image::{Broker, Image};
 use crate::record::{BrokerRegistered, BrokerRegistrationChanged};
 use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId};
 
 impl Image {
-    pub(super) fn registered(
+    pub(super) fn registration_with_epoch(
         &self,
         broker: BrokerId,
         given: BrokerEpoch,
-    ) -> Result<&Arc<Broker>, Contradiction> {
+    ) -> Result<&Arc<Broker>, ReplayErrorKind> {
         let registration = self
             .brokers
             .get(&broker)
-            .ok_or(Contradiction::UnknownBroker(broker))?;
+            .ok_or(ReplayErrorKind::UnknownBroker(broker))?;
         if registration.epoch != given {
-            return Err(Contradiction::OtherBrokerEpoch {
+            return Err(ReplayErrorKind::BrokerEpochMismatch {
                 broker,
-                held: registration.epoch,
+                current: registration.epoch,
                 given,
             });
         }
         Ok(registration)
     }
 
-    pub(super) fn broker_registered(
+    pub(super) fn replay_broker_registered(
         &mut self,
         it: &BrokerRegistered,
-        touched: &mut Touched,
-    ) -> Result<(), Contradiction> {
-        let held: Option<(BrokerEpoch, IncarnationId)> = self
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
+        let existing: Option<(BrokerEpoch, IncarnationId)> = self
             .brokers
             .get(&it.broker)
             .map(|broker| (broker.epoch, broker.incarnation));
-        let in_order = match held {
+        let in_order = match existing {
             // The same incarnation keeps its epoch (R1.5); another one gets a higher (R1.4).
             Some((epoch, incarnation)) if incarnation == it.incarnation => it.epoch == epoch,
             Some((epoch, _)) => it.epoch > epoch,
             None => true,
         };
         if !in_order || it.epoch.0 > self.next_offset.0 {
-            return Err(Contradiction::BrokerEpochOutOfOrder {
+            return Err(ReplayErrorKind::BrokerEpochOutOfOrder {
                 broker: it.broker,
-                held: held.map(|(epoch, _)| epoch),
+                current: existing.map(|(epoch, _)| epoch),
                 given: it.epoch,
             });
         }
@@ -58,7 +58,8 @@ impl Image {
             features: it.features.clone(),
             rack: it.rack.clone(),
             directories: it.directories.clone(),
-            cordoned: (self.brokers.get(&it.broker)).map_or_else(Vec::new, |held| held.cordoned.clone()),
+            cordoned: (self.brokers.get(&it.broker))
+                .map_or_else(Vec::new, |existing| existing.cordoned.clone()),
             fenced: it.fenced,
             in_controlled_shutdown: it.in_controlled_shutdown,
         };
@@ -67,27 +68,27 @@ impl Image {
         Ok(())
     }
 
-    pub(super) fn directories_cordoned(
+    pub(super) fn replay_directories_cordoned(
         &mut self,
         id: BrokerId,
         directories: &[DirectoryId],
-        touched: &mut Touched,
-    ) -> Result<(), Contradiction> {
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
         let broker = self
             .brokers
             .get_mut(&id)
-            .ok_or(Contradiction::UnknownBroker(id))?;
+            .ok_or(ReplayErrorKind::UnknownBroker(id))?;
         Arc::make_mut(broker).cordoned = directories.to_vec();
         touched.brokers.insert(id);
         Ok(())
     }
 
-    pub(super) fn registration_changed(
+    pub(super) fn replay_registration_changed(
         &mut self,
         it: &BrokerRegistrationChanged,
-        touched: &mut Touched,
-    ) -> Result<(), Contradiction> {
-        let mut broker = Broker::clone(self.registered(it.broker, it.epoch)?);
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
+        let mut broker = Broker::clone(self.registration_with_epoch(it.broker, it.epoch)?);
         broker.fenced = it.fenced.unwrap_or(broker.fenced);
         broker.in_controlled_shutdown = it.in_controlled_shutdown.unwrap_or(broker.in_controlled_shutdown);
         if let Some(directories) = &it.directories {

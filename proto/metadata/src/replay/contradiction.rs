@@ -5,39 +5,39 @@ use ids::{BrokerEpoch, BrokerId, MetadataOffset, PartitionId, PartitionIndex, Pr
 
 /// A record that cannot follow from the state before it: the log is damaged, or from another release.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("record at offset {offset} cannot be replayed: {contradiction}: {record:?}")]
+#[error("record at offset {offset} cannot be replayed: {kind}: {record:?}")]
 pub struct ReplayError {
     /// The record's offset.
     pub offset: MetadataOffset,
     /// The record.
     pub record: Box<Record>,
     /// What it contradicts.
-    pub contradiction: Contradiction,
+    pub kind: ReplayErrorKind,
 }
 
 /// What a record contradicts.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Contradiction {
+pub enum ReplayErrorKind {
     /// No such registration.
     #[error("broker {0} is not registered")]
     UnknownBroker(BrokerId),
     /// Names another incarnation than the registered one (R5.70).
-    #[error("broker {broker} is registered with epoch {held}, not {given}")]
-    OtherBrokerEpoch {
+    #[error("broker {broker} is registered with epoch {current}, not {given}")]
+    BrokerEpochMismatch {
         /// Whose.
         broker: BrokerId,
         /// Registered.
-        held: BrokerEpoch,
+        current: BrokerEpoch,
         /// In the record.
         given: BrokerEpoch,
     },
     /// A new incarnation must have a higher epoch, and none above its own offset (R1.4).
-    #[error("broker {broker} cannot go from epoch {held:?} to {given}")]
+    #[error("broker {broker} cannot go from epoch {current:?} to {given}")]
     BrokerEpochOutOfOrder {
         /// Whose.
         broker: BrokerId,
         /// Registered, if any.
-        held: Option<BrokerEpoch>,
+        current: Option<BrokerEpoch>,
         /// In the record.
         given: BrokerEpoch,
     },
@@ -68,23 +68,23 @@ pub enum Contradiction {
         given: PartitionIndex,
     },
     /// The partition would break a law of partitions.
-    #[error("partition {partition}: {law}")]
-    UnlawfulPartition {
+    #[error("partition {partition}: {invariant}")]
+    InvalidPartition {
         /// Which.
         partition: PartitionId,
         /// The law that it would break.
-        law: &'static str,
+        invariant: &'static str,
     },
     /// Blocks of producer ids only go up (R4.70).
-    #[error("producer ids below {held} are given away, so {given} cannot be next")]
+    #[error("producer ids below {current} are given away, so {given} cannot be next")]
     ProducerIdsOutOfOrder {
         /// First that was never given away.
-        held: ProducerId,
+        current: ProducerId,
         /// In the record.
         given: ProducerId,
     },
     /// A feature level that this build cannot run with (R4.89).
-    #[error("feature {name} at level {level} is not supported here, where {}; {}", runs(.name), crate::codec::NEWER_RELEASE)]
+    #[error("feature {name} at level {level} is not supported here, where {}; {}", describe_supported_range(.name), crate::codec::NEWER_RELEASE_HINT)]
     UnsupportedFeature {
         /// The feature.
         name: String,
@@ -93,8 +93,8 @@ pub enum Contradiction {
     },
 }
 
-fn runs(name: &str) -> String {
-    crate::feature::range(name).map_or("it is not known".to_owned(), |levels| {
+fn describe_supported_range(name: &str) -> String {
+    crate::feature::supported_range(name).map_or("it is not known".to_owned(), |levels| {
         format!("it goes from {} to {}", levels.min, levels.max)
     })
 }

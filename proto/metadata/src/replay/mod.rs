@@ -17,21 +17,21 @@ use crate::image::Image;
 use crate::record::{ConfigResource, Record};
 use ids::{MetadataOffset, Term};
 
-pub use contradiction::{Contradiction, ReplayError};
-pub use touched::Touched;
+pub use contradiction::{ReplayError, ReplayErrorKind};
+pub use touched::ChangedKeys;
 
 /// What became of a batch. Every node comes to the same answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Application {
+pub enum ReplayOutcome {
     /// Its records are in the image.
     Applied,
     /// It was decided on another state than this one; it consumes no offsets.
-    Skipped(Skip),
+    Skipped(SkipReason),
 }
 
 /// Why a batch does not follow from the state before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Skip {
+pub enum SkipReason {
     /// Its leader was deposed before the batch came into the log.
     OtherTerm {
         /// Term of the entry that carries it.
@@ -54,45 +54,45 @@ impl Image {
     ///
     /// # Errors
     /// When a record contradicts the image, which then stays as it was before the batch.
-    pub fn apply(&mut self, batch: &MetadataBatch, entry_term: Term) -> Result<Application, ReplayError> {
-        self.apply_gathering(batch, entry_term, &mut Touched::default())
+    pub fn apply(&mut self, batch: &MetadataBatch, entry_term: Term) -> Result<ReplayOutcome, ReplayError> {
+        self.apply_tracked(batch, entry_term, &mut ChangedKeys::default())
     }
 
     /// As [`Image::apply`], and notes what changed in `touched`.
     ///
     /// # Errors
     /// As [`Image::apply`].
-    pub fn apply_gathering(
+    pub fn apply_tracked(
         &mut self,
         batch: &MetadataBatch,
         entry_term: Term,
-        touched: &mut Touched,
-    ) -> Result<Application, ReplayError> {
-        if let Some(skip) = self.breaks_the_chain(batch, entry_term) {
-            return Ok(Application::Skipped(skip));
+        touched: &mut ChangedKeys,
+    ) -> Result<ReplayOutcome, ReplayError> {
+        if let Some(skip) = self.skip_reason(batch, entry_term) {
+            return Ok(ReplayOutcome::Skipped(skip));
         }
         let mut next = self.clone();
         for record in &batch.records {
-            next.replay_gathering(record, touched)?;
+            next.replay_tracked(record, touched)?;
         }
         next.last_term = batch.decided_in_term;
         *self = next;
-        Ok(Application::Applied)
+        Ok(ReplayOutcome::Applied)
     }
 
-    fn breaks_the_chain(&self, batch: &MetadataBatch, entry_term: Term) -> Option<Skip> {
+    fn skip_reason(&self, batch: &MetadataBatch, entry_term: Term) -> Option<SkipReason> {
         #[cfg(feature = "mutants")]
         if crate::mutants::skipped_chain_check() {
             return None;
         }
         if batch.decided_in_term != entry_term {
-            return Some(Skip::OtherTerm {
+            return Some(SkipReason::OtherTerm {
                 entry: entry_term,
                 decided: batch.decided_in_term,
             });
         }
         if batch.base_offset != self.next_offset {
-            return Some(Skip::OtherOffset {
+            return Some(SkipReason::OtherOffset {
                 held: self.next_offset,
                 given: batch.base_offset,
             });
@@ -105,7 +105,7 @@ impl Image {
     /// # Errors
     /// When the record contradicts the image, which then stays as it was.
     pub fn replay(&mut self, record: &Record) -> Result<(), ReplayError> {
-        self.replay_gathering(record, &mut Touched::default())
+        self.replay_tracked(record, &mut ChangedKeys::default())
     }
 
     /// Replays records one after the other.
@@ -119,49 +119,53 @@ impl Image {
         records.into_iter().try_for_each(|record| self.replay(record))
     }
 
-    fn replay_gathering(&mut self, record: &Record, touched: &mut Touched) -> Result<(), ReplayError> {
-        self.change(record, touched)?;
+    fn replay_tracked(&mut self, record: &Record, touched: &mut ChangedKeys) -> Result<(), ReplayError> {
+        self.apply_record(record, touched)?;
         self.next_offset = self.next_offset.next();
         Ok(())
     }
 
     /// Carries out a record without moving the offset, as a dump is loaded.
-    pub(crate) fn change(&mut self, record: &Record, touched: &mut Touched) -> Result<(), ReplayError> {
+    pub(crate) fn apply_record(
+        &mut self,
+        record: &Record,
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayError> {
         let offset = self.next_offset;
-        self.change_or_contradict(record, touched)
+        self.dispatch_record(record, touched)
             .map_err(|contradiction| ReplayError {
                 offset,
                 record: Box::new(record.clone()),
-                contradiction,
+                kind: contradiction,
             })
     }
 
-    fn change_or_contradict(&mut self, record: &Record, touched: &mut Touched) -> Result<(), Contradiction> {
+    fn dispatch_record(&mut self, record: &Record, touched: &mut ChangedKeys) -> Result<(), ReplayErrorKind> {
         match record {
             Record::NoOp => Ok(()),
-            Record::BrokerRegistered(it) => self.broker_registered(it, touched),
-            Record::BrokerRegistrationChanged(it) => self.registration_changed(it, touched),
+            Record::BrokerRegistered(it) => self.replay_broker_registered(it, touched),
+            Record::BrokerRegistrationChanged(it) => self.replay_registration_changed(it, touched),
             Record::BrokerUnregistered { broker, epoch } => {
-                self.registered(*broker, *epoch)?;
+                self.registration_with_epoch(*broker, *epoch)?;
                 self.brokers.remove(broker);
                 touched.brokers.insert(*broker);
                 Ok(())
             }
             Record::DirectoriesCordoned { broker, directories } => {
-                self.directories_cordoned(*broker, directories, touched)
+                self.replay_directories_cordoned(*broker, directories, touched)
             }
-            Record::TopicCreated { topic, name } => self.topic_created(*topic, name, touched),
-            Record::TopicDeleted { topic } => self.topic_deleted(*topic, touched),
-            Record::PartitionCreated(it) => self.partition_created(it, touched),
-            Record::PartitionChanged(it) => self.partition_changed(it, touched),
+            Record::TopicCreated { topic, name } => self.replay_topic_created(*topic, name, touched),
+            Record::TopicDeleted { topic } => self.replay_topic_deleted(*topic, touched),
+            Record::PartitionCreated(it) => self.replay_partition_created(it, touched),
+            Record::PartitionChanged(it) => self.replay_partition_changed(it, touched),
             Record::ConfigChanged { resource, key, value } => {
-                self.config_changed(resource, key, value.as_ref(), touched)
+                self.replay_config_changed(resource, key, value.as_ref(), touched)
             }
-            Record::FeatureLevelSet { name, level } => self.feature_level_set(name, *level, touched),
+            Record::FeatureLevelSet { name, level } => self.replay_feature_level(name, *level, touched),
             Record::ProducerIdsAllocated { next, .. } => {
                 if *next <= self.next_producer_id {
-                    return Err(Contradiction::ProducerIdsOutOfOrder {
-                        held: self.next_producer_id,
+                    return Err(ReplayErrorKind::ProducerIdsOutOfOrder {
+                        current: self.next_producer_id,
                         given: *next,
                     });
                 }
@@ -169,26 +173,26 @@ impl Image {
                 touched.producer_ids = true;
                 Ok(())
             }
-            Record::EligibleReplicasCleared { topic } => self.eligible_cleared(*topic, touched),
+            Record::EligibleReplicasCleared { topic } => self.replay_elr_cleared(*topic, touched),
             Record::AclAdded(_)
             | Record::AclRemoved(_)
             | Record::QuotaSet { .. }
             | Record::ScramCredentialSet { .. }
-            | Record::AccessBegun => self.access_changed(record, touched),
+            | Record::AccessBegun => self.replay_security(record, touched),
         }
     }
 
-    fn config_changed(
+    fn replay_config_changed(
         &mut self,
         resource: &ConfigResource,
         key: &str,
         value: Option<&String>,
-        touched: &mut Touched,
-    ) -> Result<(), Contradiction> {
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
         if let ConfigResource::Topic(name) = resource
             && !self.topic_names.contains_key(name)
         {
-            return Err(Contradiction::UnknownTopicName(name.clone()));
+            return Err(ReplayErrorKind::UnknownTopicName(name.clone()));
         }
         let mut values = self
             .configs
@@ -208,14 +212,14 @@ impl Image {
         Ok(())
     }
 
-    fn feature_level_set(
+    fn replay_feature_level(
         &mut self,
         name: &str,
         level: i16,
-        touched: &mut Touched,
-    ) -> Result<(), Contradiction> {
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
         if !feature::is_supported(name, level) {
-            return Err(Contradiction::UnsupportedFeature {
+            return Err(ReplayErrorKind::UnsupportedFeature {
                 name: name.to_owned(),
                 level,
             });

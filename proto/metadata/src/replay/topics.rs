@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
-use super::Contradiction;
-use super::touched::Touched;
+use super::ReplayErrorKind;
+use super::touched::ChangedKeys;
 use crate::image::{Image, Partition, Topic};
 use crate::record::{ConfigResource, LeaderChange, PartitionChanged, PartitionCreated};
 use ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId};
 
 impl Image {
-    pub(super) fn topic_created(
+    pub(super) fn replay_topic_created(
         &mut self,
         id: TopicId,
         name: &str,
-        touched: &mut Touched,
-    ) -> Result<(), Contradiction> {
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
         if self.topics.contains_key(&id) || self.topic_names.contains_key(name) {
-            return Err(Contradiction::TopicExists(name.to_owned()));
+            return Err(ReplayErrorKind::TopicExists(name.to_owned()));
         }
         let topic = Topic {
             id,
@@ -29,8 +29,12 @@ impl Image {
         Ok(())
     }
 
-    pub(super) fn topic_deleted(&mut self, id: TopicId, touched: &mut Touched) -> Result<(), Contradiction> {
-        let topic = self.topics.remove(&id).ok_or(Contradiction::UnknownTopic(id))?;
+    pub(super) fn replay_topic_deleted(
+        &mut self,
+        id: TopicId,
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
+        let topic = self.topics.remove(&id).ok_or(ReplayErrorKind::UnknownTopic(id))?;
         for (index, partition) in &topic.partitions {
             let partition_id = PartitionId {
                 topic: id,
@@ -47,24 +51,24 @@ impl Image {
         Ok(())
     }
 
-    pub(super) fn partition_created(
+    pub(super) fn replay_partition_created(
         &mut self,
         it: &PartitionCreated,
-        touched: &mut Touched,
-    ) -> Result<(), Contradiction> {
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
         let PartitionId { topic, index } = it.partition;
         let topic = self
             .topics
             .get_mut(&topic)
-            .ok_or(Contradiction::UnknownTopic(topic))?;
+            .ok_or(ReplayErrorKind::UnknownTopic(topic))?;
         let count = i32::try_from(topic.partitions.len()).expect("indexes are i32 and dense");
         if index != PartitionIndex(count) {
-            return Err(Contradiction::PartitionOutOfOrder {
+            return Err(ReplayErrorKind::PartitionOutOfOrder {
                 expected: PartitionIndex(count),
                 given: index,
             });
         }
-        lawful(it.partition, &it.state)?;
+        validate_partition(it.partition, &it.state)?;
         let state = Arc::new(it.state.clone());
         self.lookup.replace(it.partition, None, Some(state.as_ref()));
         Arc::make_mut(topic).partitions.insert(index, state);
@@ -72,21 +76,21 @@ impl Image {
         Ok(())
     }
 
-    pub(super) fn partition_changed(
+    pub(super) fn replay_partition_changed(
         &mut self,
         it: &PartitionChanged,
-        touched: &mut Touched,
-    ) -> Result<(), Contradiction> {
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
         let before = self
             .partition(it.partition)
-            .ok_or(Contradiction::UnknownPartition(it.partition))?;
-        let after = changed(before, it);
-        lawful(it.partition, &after)?;
+            .ok_or(ReplayErrorKind::UnknownPartition(it.partition))?;
+        let after = merge_change(before, it);
+        validate_partition(it.partition, &after)?;
         self.replace_partition(it.partition, after, touched);
         Ok(())
     }
 
-    pub(super) fn replace_partition(&mut self, id: PartitionId, after: Partition, touched: &mut Touched) {
+    pub(super) fn replace_partition(&mut self, id: PartitionId, after: Partition, touched: &mut ChangedKeys) {
         let topic = self
             .topics
             .get_mut(&id.topic)
@@ -99,32 +103,33 @@ impl Image {
         touched.partitions.insert(id);
     }
 
-    pub(super) fn eligible_cleared(
+    pub(super) fn replay_elr_cleared(
         &mut self,
         topic: Option<TopicId>,
-        touched: &mut Touched,
-    ) -> Result<(), Contradiction> {
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
         if let Some(id) = topic
             && !self.topics.contains_key(&id)
         {
-            return Err(Contradiction::UnknownTopic(id));
+            return Err(ReplayErrorKind::UnknownTopic(id));
         }
         let cleared: Vec<(PartitionId, Partition)> = self
             .topics
             .values()
-            .filter(|held| topic.is_none_or(|id| id == held.id))
-            .flat_map(|held| {
-                held.partitions
+            .filter(|existing| topic.is_none_or(|id| id == existing.id))
+            .flat_map(|existing| {
+                existing
+                    .partitions
                     .iter()
-                    .map(|(index, state)| (held.id, *index, state))
+                    .map(|(index, state)| (existing.id, *index, state))
             })
-            .filter(|(_, _, state)| !state.eligible.is_empty() || state.last_known_leader.is_some())
+            .filter(|(_, _, state)| !state.elr.is_empty() || state.last_known_leader.is_some())
             // Nothing is committed where nobody leads: whoever was eligible holds everything still, and is all that
             // tells who does.
-            .filter(|(_, _, state)| !state.in_sync.is_empty())
+            .filter(|(_, _, state)| !state.isr.is_empty())
             .map(|(topic, index, state)| {
                 let mut after = Partition::clone(state);
-                after.eligible.clear();
+                after.elr.clear();
                 after.last_known_leader = None;
                 after.epoch = after.epoch.next();
                 (PartitionId { topic, index }, after)
@@ -139,7 +144,7 @@ impl Image {
 
 /// A partition after a change: one more partition epoch (R3.1), one more leader epoch iff the change names a
 /// leader (R3.2).
-fn changed(before: &Partition, it: &PartitionChanged) -> Partition {
+fn merge_change(before: &Partition, it: &PartitionChanged) -> Partition {
     let or = |new: &Option<Vec<BrokerId>>, old: &Vec<BrokerId>| new.as_ref().unwrap_or(old).clone();
     let (leader, leader_epoch): (Option<BrokerId>, LeaderEpoch) = match it.leader {
         None => (before.leader, before.leader_epoch),
@@ -155,11 +160,11 @@ fn changed(before: &Partition, it: &PartitionChanged) -> Partition {
     Partition {
         replicas: or(&it.replicas, &before.replicas),
         directories: it.directories.as_ref().unwrap_or(&before.directories).clone(),
-        in_sync: or(&it.in_sync, &before.in_sync),
-        eligible: or(&it.eligible, &before.eligible),
+        isr: or(&it.isr, &before.isr),
+        elr: or(&it.elr, &before.elr),
         last_known_leader: it.last_known_leader.unwrap_or(before.last_known_leader),
-        adding: or(&it.adding, &before.adding),
-        removing: or(&it.removing, &before.removing),
+        adding_replicas: or(&it.adding_replicas, &before.adding_replicas),
+        removing_replicas: or(&it.removing_replicas, &before.removing_replicas),
         leader,
         recovery: it.recovery.unwrap_or(before.recovery),
         leader_epoch,
@@ -168,34 +173,37 @@ fn changed(before: &Partition, it: &PartitionChanged) -> Partition {
 }
 
 /// The laws of partitions. What breaks one was never decided by a sound controller.
-fn lawful(id: PartitionId, state: &Partition) -> Result<(), Contradiction> {
+fn validate_partition(id: PartitionId, state: &Partition) -> Result<(), ReplayErrorKind> {
     let distinct = |ids: &[BrokerId]| ids.iter().enumerate().all(|(at, id)| !ids[..at].contains(id));
     let within = |ids: &[BrokerId]| ids.iter().all(|id| state.replicas.contains(id));
-    let laws = [
+    let invariants = [
         (!state.replicas.is_empty(), "it has at least one replica"),
         (distinct(&state.replicas), "replicas are distinct"),
-        (distinct(&state.in_sync), "in-sync replicas are distinct"),
-        (distinct(&state.eligible), "eligible replicas are distinct"),
+        (distinct(&state.isr), "in-sync replicas are distinct"),
+        (distinct(&state.elr), "eligible replicas are distinct"),
         (
             state.directories.len() == state.replicas.len(),
             "there is one directory per replica",
         ),
-        (within(&state.in_sync), "in-sync replicas are replicas"),
+        (within(&state.isr), "in-sync replicas are replicas"),
         (
-            within(&state.adding) && within(&state.removing),
+            within(&state.adding_replicas) && within(&state.removing_replicas),
             "what is added or removed is a replica",
         ),
         (
-            !state.in_sync.iter().any(|id| state.eligible.contains(id)),
+            !state.isr.iter().any(|id| state.elr.contains(id)),
             "no replica is in sync and merely eligible",
         ),
         (
-            state.leader.is_none_or(|leader| state.in_sync.contains(&leader)),
+            state.leader.is_none_or(|leader| state.isr.contains(&leader)),
             "the leader is in sync",
         ),
     ];
-    match laws.iter().find(|(holds, _)| !holds) {
-        Some((_, law)) => Err(Contradiction::UnlawfulPartition { partition: id, law }),
+    match invariants.iter().find(|(holds, _)| !holds) {
+        Some((_, invariant)) => Err(ReplayErrorKind::InvalidPartition {
+            partition: id,
+            invariant,
+        }),
         None => Ok(()),
     }
 }

@@ -144,7 +144,7 @@ fn the_host_is_the_common_name_where_a_certificate_has_no_others() {
     let unchecked = Tls::open(&TlsSettings {
         key_store: inline(own.both()),
         trust_store: inline(shop.pem()),
-        checks_host_name: false,
+        verify_hostname: false,
         ..settings()
     });
 

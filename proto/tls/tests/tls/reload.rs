@@ -156,13 +156,13 @@ fn another_subject_or_a_lost_name_is_taken_only_where_that_is_allowed() {
     let subject = replaced(&other_subject, nothing).unwrap();
     assert!(subject.ends_with("is that of CN=other, not of CN=server; ssl.allow.dn.changes=true allows it"));
     assert_eq!(
-        replaced(&other_subject, |settings| settings.allows_other_subject = true),
+        replaced(&other_subject, |settings| settings.allow_dn_changes = true),
         None
     );
     let names = replaced(&fewer_names, nothing).unwrap();
     assert!(names.ends_with("lacks DNS:a.example; ssl.allow.san.changes=true allows it"));
     assert_eq!(
-        replaced(&fewer_names, |settings| settings.allows_other_names = true),
+        replaced(&fewer_names, |settings| settings.allow_san_changes = true),
         None
     );
     assert_eq!(replaced(&more_names, nothing), None);

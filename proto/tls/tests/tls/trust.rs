@@ -117,7 +117,7 @@ fn a_chain_may_end_at_an_authority_in_the_middle() {
 fn client(trusted: &str, checks_host_name: bool) -> std::sync::Arc<Tls> {
     Tls::open(&TlsSettings {
         trust_store: inline(trusted),
-        checks_host_name,
+        verify_hostname: checks_host_name,
         ..settings()
     })
     .unwrap()

@@ -59,7 +59,7 @@ impl Broker {
             }
             let hosted = self.hosted.get_mut(&partition)?;
             let state = &hosted.replica.assignment().state;
-            let tombstones = Tombstones::with_in_sync(state.in_sync.len(), state.replicas.len());
+            let tombstones = Tombstones::with_in_sync(state.isr.len(), state.replicas.len());
             let prepared = hosted.log.prepare_cleaning(now);
             match prepared.and_then(|sync| Ok((sync, hosted.log.begin_cleaning(now, tombstones, limits)?))) {
                 Ok((_, Some(cleaning))) => {

@@ -4,7 +4,7 @@ use broker_core::fetcher::LocalLog;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica::{Replica, Role};
 use ids::{LeaderEpoch, Offset};
-use metadata::image::{LogReach, LogReport};
+use metadata::image::{LogEndPosition, LogReport};
 use partition_log::{FirstBatch, Log, LogFault, ReadError, TopicPartition};
 use wire::batch::{Batch, Batches};
 
@@ -29,11 +29,11 @@ pub(super) struct Hosted {
 
 /// Where a log ends.
 #[must_use]
-pub fn reach(log: &Log) -> LogReach {
+pub fn reach(log: &Log) -> LogEndPosition {
     let end = log.log_end().0;
-    LogReach {
+    LogEndPosition {
         last_epoch: log.view().epochs().epoch_at(Offset(end - 1)),
-        end,
+        end_offset: end,
     }
 }
 
@@ -42,7 +42,7 @@ impl Hosted {
     pub fn report(&self) -> LogReport {
         LogReport {
             leader_epoch: self.replica.view().leader_epoch,
-            reach: reach(&self.log),
+            log_end: reach(&self.log),
             committed_end: self.log.bounds().high_watermark.0,
         }
     }

@@ -270,7 +270,7 @@ impl Broker {
                 ControllerRefusal::DuplicateBrokerRegistration { .. } => Refusal::DuplicateRegistration,
                 // A level was finalised while a process of the older release was on its way.
                 ControllerRefusal::UnsupportedVersion { .. }
-                    if self.config.levels != metadata::feature::served() =>
+                    if self.config.levels != metadata::feature::supported_features() =>
                 {
                     Refusal::Final(refusal.to_string())
                 }

@@ -46,7 +46,7 @@ use ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, Moment, Offset, PartitionId, Uuid,
 };
 use metadata::image::Image;
-use metadata::testimony::Testimony;
+use metadata::testimony::WitnessReport;
 use partition_log::{
     CleanerLimits, Cleaning, DirOwner, Guard, LogConfig, LogDirError, Replacement, SyncJob, TopicPartition,
 };
@@ -71,7 +71,7 @@ pub struct Config {
     /// Its id.
     pub me: BrokerId,
     /// What its release runs.
-    pub levels: metadata::feature::Ranges,
+    pub levels: metadata::feature::SupportedFeatures,
     /// The controllers that it knows.
     pub controllers: Vec<ControllerId>,
     /// `replica.lag.time.max.ms`.
@@ -145,7 +145,7 @@ pub struct Broker {
     last_epoch: Option<BrokerEpoch>,
     follower: Follower,
     witness: Witness,
-    testimony: Vec<Testimony>,
+    testimony: Vec<WitnessReport>,
     /// The image that each lane has carried out.
     lanes: Vec<Arc<Image>>,
     /// The last one that all of them had.

@@ -96,7 +96,7 @@ impl Broker {
             LogEnd(bounds.log_end),
             HighWatermark(bounds.high_watermark),
         );
-        let in_sync_seen = assignment.state.in_sync.len();
+        let in_sync_seen = assignment.state.isr.len();
         let (replica, effects) = Replica::opened(assignment, facts, self.config.lag_max, now);
         let mut hosted = Hosted {
             name,

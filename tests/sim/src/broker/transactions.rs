@@ -226,10 +226,13 @@ impl Broker {
         (topic, index): &TopicPartition,
         out: &mut Vec<Output>,
     ) {
-        let partition = self.image().topic_named(topic.as_str()).map(|topic| PartitionId {
-            topic: topic.id,
-            index: PartitionIndex(*index),
-        });
+        let partition = self
+            .image()
+            .topic_by_name(topic.as_str())
+            .map(|topic| PartitionId {
+                topic: topic.id,
+                index: PartitionIndex(*index),
+            });
         match partition {
             Some(partition) if topic.as_str() != OFFSETS => {
                 let due = self.write_at(at);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use broker_core::lifecycle::{self, Phase};
 use broker_core::witness::{Effect, Event, Neighbour};
-use metadata::testimony::Sign;
+use metadata::testimony::FailureKind;
 
 use super::Broker;
 use super::waits::Errand;
@@ -56,8 +56,10 @@ impl Broker {
     ) {
         let event = match told {
             Some(Told::There(true)) => Event::Answered(neighbour),
-            None if asked_at + PATIENCE <= at.world => Event::Unanswered(neighbour, Sign::Silence),
-            _ => Event::Unanswered(neighbour, Sign::ClosedPort),
+            None if asked_at + PATIENCE <= at.world => {
+                Event::Unanswered(neighbour, FailureKind::Unresponsive)
+            }
+            _ => Event::Unanswered(neighbour, FailureKind::ClosedPort),
         };
         self.bear_witness(at, event, out);
     }

@@ -39,7 +39,7 @@ impl Invariant for BestLogElected {
 #[cfg(test)]
 mod tests {
     use ids::{BrokerId, LeaderEpoch, PartitionId, PartitionIndex, TopicId};
-    use metadata::image::LogReach;
+    use metadata::image::LogEndPosition;
 
     use super::*;
 
@@ -48,9 +48,9 @@ mod tests {
         let log = |broker, epoch, end| {
             (
                 BrokerId(broker),
-                LogReach {
+                LogEndPosition {
                     last_epoch: Some(LeaderEpoch(epoch)),
-                    end,
+                    end_offset: end,
                 },
             )
         };

@@ -1,6 +1,6 @@
 //! Every registered broker runs every finalised level, and the metadata holds nothing that its release does not know.
 
-use metadata::access::Access;
+use metadata::access::SecurityImage;
 use metadata::feature::MILLRACE_VERSION;
 
 use super::Invariant;
@@ -33,7 +33,7 @@ impl Invariant for EverybodyCanRead {
             if let Some((name, level)) = image.features.iter().find(|(name, level)| !runs(name, **level)) {
                 return Err(format!("broker {id} does not run {name} at {level}"));
             }
-            if image.access != Access::default() && !runs(MILLRACE_VERSION, 1) {
+            if image.security != SecurityImage::default() && !runs(MILLRACE_VERSION, 1) {
                 return Err(format!("broker {id} knows no quotas"));
             }
         }
@@ -44,7 +44,7 @@ impl Invariant for EverybodyCanRead {
 #[cfg(test)]
 mod tests {
     use ids::{BrokerEpoch, BrokerId, ControllerId, IncarnationId, MetadataOffset};
-    use metadata::feature::first_release;
+    use metadata::feature::first_release_features;
     use metadata::image::{Broker, Image};
 
     use super::*;
@@ -56,7 +56,7 @@ mod tests {
             registered_at: MetadataOffset(1),
             incarnation: IncarnationId::default(),
             endpoints: Vec::new(),
-            features: first_release(),
+            features: first_release_features(),
             rack: None,
             directories: Vec::new(),
             cordoned: Vec::new(),

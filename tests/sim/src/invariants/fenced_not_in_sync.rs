@@ -27,10 +27,10 @@ impl Invariant for FencedNotInSync {
         let is_fenced = |broker: &BrokerId| image.brokers.get(broker).is_none_or(|held| held.fenced);
         for topic in image.topics.values() {
             for (index, state) in &topic.partitions {
-                let Some(member) = state.in_sync.iter().find(|member| is_fenced(member)) else {
+                let Some(member) = state.isr.iter().find(|member| is_fenced(member)) else {
                     continue;
                 };
-                let is_last = state.in_sync.len() == 1 && state.leader.is_none();
+                let is_last = state.isr.len() == 1 && state.leader.is_none();
                 if !(keeps_last && is_last) {
                     return Err(format!(
                         "{}-{index}: broker {member} is fenced and in sync",

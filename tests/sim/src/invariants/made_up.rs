@@ -49,11 +49,11 @@ fn state(change: impl FnOnce(&mut Partition)) -> Partition {
     let mut state = Partition {
         replicas: vec![BrokerId(1), BrokerId(2)],
         directories: vec![DirectoryId::UNASSIGNED; 2],
-        in_sync: vec![BrokerId(1), BrokerId(2)],
-        eligible: Vec::new(),
+        isr: vec![BrokerId(1), BrokerId(2)],
+        elr: Vec::new(),
         last_known_leader: None,
-        adding: Vec::new(),
-        removing: Vec::new(),
+        adding_replicas: Vec::new(),
+        removing_replicas: Vec::new(),
         leader: Some(BrokerId(1)),
         recovery: LeaderRecovery::Recovered,
         leader_epoch: LeaderEpoch(3),
@@ -80,7 +80,7 @@ fn registered(broker: i32, fenced: bool) -> Record {
 
 /// Two brokers, the second one perhaps fenced, and one partition in this state. Made up past all checks.
 fn image(next_offset: i64, second_is_fenced: bool, partition: Partition) -> Arc<Image> {
-    let header = metadata::dump::DumpHeader {
+    let header = metadata::dump::SnapshotHeader {
         next_offset: MetadataOffset(next_offset),
         last_term: ids::Term(1),
     };
@@ -96,7 +96,7 @@ fn image(next_offset: i64, second_is_fenced: bool, partition: Partition) -> Arc<
             state: state(|_| {}),
         }),
     ];
-    let mut image = Image::from_dump(header, records).unwrap();
+    let mut image = Image::from_snapshot(header, records).unwrap();
     let mut topic = image.topics.get(&TOPIC).unwrap().as_ref().clone();
     topic.partitions.insert(PartitionIndex(0), Arc::new(partition));
     image.topics.insert(TOPIC, Arc::new(topic));
@@ -153,7 +153,7 @@ fn two_leaders_in_one_epoch_are_rejected() {
 
 #[test]
 fn a_member_without_a_replica_is_rejected() {
-    let image = image(10, false, state(|it| it.in_sync.push(BrokerId(9))));
+    let image = image(10, false, state(|it| it.isr.push(BrokerId(9))));
     let rejected = rejected_by(&[committed(&image)]);
     assert!(
         rejected.contains(&"leader and in-sync set within the replicas"),
@@ -312,8 +312,8 @@ fn a_partition_that_could_have_a_leader_must_have_one() {
         false,
         state(|it| {
             it.leader = None;
-            it.in_sync.clear();
-            it.eligible = vec![BrokerId(2)];
+            it.isr.clear();
+            it.elr = vec![BrokerId(2)];
         }),
     );
     let live = BTreeSet::from([BrokerId(2)]);
@@ -416,8 +416,8 @@ fn an_eligible_process_that_lost_what_was_acknowledged_is_rejected() {
         10,
         true,
         state(|it| {
-            it.in_sync = vec![BrokerId(1)];
-            it.eligible = vec![BrokerId(2)];
+            it.isr = vec![BrokerId(1)];
+            it.elr = vec![BrokerId(2)];
         }),
     ));
     let opened = |log_end| Fact::Opened {
@@ -550,7 +550,7 @@ fn a_replica_in_a_failed_directory_that_is_in_sync_is_rejected() {
     let in_sync = |there, members: &[i32], leader: Option<i32>| {
         let partition = state(|state| {
             state.directories = vec![there, works];
-            state.in_sync = members.iter().copied().map(BrokerId).collect();
+            state.isr = members.iter().copied().map(BrokerId).collect();
             state.leader = leader.map(BrokerId);
         });
         let mut image = image(10, false, partition).as_ref().clone();

@@ -22,20 +22,14 @@ impl Invariant for MembersAreReplicas {
         };
         for topic in image.topics.values() {
             for (index, state) in &topic.partitions {
-                let outside = state
-                    .in_sync
-                    .iter()
-                    .find(|member| !state.replicas.contains(member));
+                let outside = state.isr.iter().find(|member| !state.replicas.contains(member));
                 if let Some(member) = outside {
                     return Err(format!(
                         "{}-{index}: {member} is in sync and no replica",
                         topic.name
                     ));
                 }
-                if state
-                    .leader
-                    .is_some_and(|leader| !state.in_sync.contains(&leader))
-                {
+                if state.leader.is_some_and(|leader| !state.isr.contains(&leader)) {
                     return Err(format!(
                         "{}-{index}: the leader is not in sync: {state:?}",
                         topic.name

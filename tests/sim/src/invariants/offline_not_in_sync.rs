@@ -27,11 +27,11 @@ impl Invariant for OfflineNotInSync {
         for topic in image.topics.values() {
             for (index, state) in &topic.partitions {
                 let is_offline =
-                    |id: &BrokerId| image.brokers.contains_key(id) && !image.replica_is_online(state, *id);
-                let Some(member) = state.in_sync.iter().find(|member| is_offline(member)) else {
+                    |id: &BrokerId| image.brokers.contains_key(id) && !image.is_replica_online(state, *id);
+                let Some(member) = state.isr.iter().find(|member| is_offline(member)) else {
                     continue;
                 };
-                let is_last = state.in_sync.len() == 1 && state.leader.is_none();
+                let is_last = state.isr.len() == 1 && state.leader.is_none();
                 if !(keeps_last && is_last) {
                     return Err(format!(
                         "{}-{index}: the directory of broker {member} failed, and it is in sync",

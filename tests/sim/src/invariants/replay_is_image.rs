@@ -1,6 +1,6 @@
 //! The committed log replays to the image that the controllers have, and so does a dump of it.
 
-use metadata::dump::dump;
+use metadata::dump::snapshot_records;
 use metadata::image::Image;
 
 use super::Invariant;
@@ -26,7 +26,7 @@ impl Invariant for ReplayIsImage {
         if image != replayed {
             return Err(format!("at {} and {}", image.next_offset, replayed.next_offset));
         }
-        match Image::from_dump(image.dump_header(), dump(image)) {
+        match Image::from_snapshot(image.snapshot_header(), snapshot_records(image)) {
             Ok(dumped) if dumped == **image => Ok(()),
             Ok(_) => Err("its dump is another image".to_owned()),
             Err(error) => Err(format!("its dump cannot be replayed: {error}")),

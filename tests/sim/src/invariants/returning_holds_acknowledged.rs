@@ -46,9 +46,10 @@ impl Invariant for ReturningHoldsAcknowledged {
             } => {
                 let held = self.newest.brokers.get(&by.broker);
                 let is_it = held.is_some_and(|held| held.incarnation == *registered);
-                let may_lead = self.newest.partition(*partition).is_some_and(|state| {
-                    state.in_sync.contains(&by.broker) || state.eligible.contains(&by.broker)
-                });
+                let may_lead = self
+                    .newest
+                    .partition(*partition)
+                    .is_some_and(|state| state.isr.contains(&by.broker) || state.elr.contains(&by.broker));
                 if let Some(end) = self.acknowledged.get(partition)
                     && is_it
                     && may_lead

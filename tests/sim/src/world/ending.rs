@@ -133,7 +133,7 @@ impl World {
                 let Some(leader) = state.leader else {
                     return Some(format!("{name} has no leader: {state:?}"));
                 };
-                if state.in_sync.len() != state.replicas.len() || state.is_reassigning() {
+                if state.isr.len() != state.replicas.len() || state.is_reassigning() {
                     return Some(format!("{name} has too few in sync: {state:?}"));
                 }
                 if let Some(lag) = self.lag(partition, leader, &state.replicas) {

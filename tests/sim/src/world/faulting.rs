@@ -6,7 +6,7 @@ use std::time::Duration;
 use controller_core::command::{Command, DeleteTopics, TopicRef};
 use host::SimDisk;
 use ids::BrokerId;
-use metadata::dump::dump;
+use metadata::dump::snapshot_records;
 use metadata::image::{Image, Partition};
 
 use crate::fact::Fact;
@@ -247,7 +247,7 @@ impl World {
                     return false;
                 };
                 let image = process.image();
-                let dumped = Image::from_dump(image.dump_header(), dump(image));
+                let dumped = Image::from_snapshot(image.snapshot_header(), snapshot_records(image));
                 if self.chance.per_mille(700)
                     && let Ok(dumped) = dumped
                 {
@@ -299,7 +299,7 @@ impl World {
             .values()
             .flat_map(|topic| topic.partitions.values());
         let is_needed = states.any(|state| {
-            let may_lead = state.in_sync.iter().chain(&state.eligible);
+            let may_lead = state.isr.iter().chain(&state.elr);
             state.replicas.contains(&me) && may_lead.filter(|other| **other != me).count() == 0
         });
         let mut may_be_killed = self
@@ -416,7 +416,7 @@ impl World {
                 Happening::CreateTopic(place),
             );
         };
-        if image.topic_named(&name).is_some() {
+        if image.topic_by_name(&name).is_some() {
             self.topics_created.insert(place);
             return;
         }
@@ -530,7 +530,7 @@ impl World {
                     .get(&topic.id)
                     .and_then(|topic| topic.partitions.get(index));
                 if let Some(new) = was
-                    .and_then(|was| was.adding.first())
+                    .and_then(|was| was.adding_replicas.first())
                     .filter(|_| !state.is_reassigning())
                 {
                     self.marks.reached(match state.replicas.contains(new) {
@@ -539,7 +539,7 @@ impl World {
                     });
                 }
                 if let (Some(was), Some(leader)) = (was, state.leader)
-                    && was.eligible.contains(&leader)
+                    && was.elr.contains(&leader)
                 {
                     self.marks.reached(Mark::ElectedFromEligible);
                 }
@@ -561,7 +561,7 @@ impl World {
                 registered.is_some_and(|held| Some(held.epoch) == process.epoch() && !held.fenced);
             let mut states = image.topics.values().flat_map(|topic| topic.partitions.values());
             let in_sync =
-                states.all(|state| !state.replicas.contains(&broker) || state.in_sync.contains(&broker));
+                states.all(|state| !state.replicas.contains(&broker) || state.isr.contains(&broker));
             !(is_present && in_sync)
         };
         let rotten = &self.rotten;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use controller_core::command::Survey;
 use ids::{BrokerId, PartitionId};
 use metadata::delta::Delta;
-use metadata::image::{Image, LogReach};
+use metadata::image::{Image, LogEndPosition};
 use partition_log::FirstBatch;
 
 use super::steps::Losing as Step;
@@ -91,7 +91,7 @@ impl World {
             .replicas
             .iter()
             .filter(|it| it.can_lead && it.reach.is_some());
-        let logs: Vec<(BrokerId, LogReach)> = heard
+        let logs: Vec<(BrokerId, LogEndPosition)> = heard
             .filter_map(|it| Some((it.broker, self.reach(it.broker, survey.id)?)))
             .collect();
         let Some(leader) = survey.chosen.filter(|leader| Some(*leader) != last_known) else {
@@ -112,7 +112,7 @@ impl World {
         hosted.find(|(id, ..)| *id == partition).map(|(.., log)| log)
     }
 
-    fn reach(&self, broker: BrokerId, partition: PartitionId) -> Option<LogReach> {
+    fn reach(&self, broker: BrokerId, partition: PartitionId) -> Option<LogEndPosition> {
         self.log_of(broker, partition).map(crate::broker::reach)
     }
 

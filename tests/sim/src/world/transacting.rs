@@ -36,7 +36,7 @@ impl World {
 
     /// A writer that has not stopped, a transaction that holds readers up, or a reader that has not seen the end.
     pub(super) fn party_behind(&self, image: &Image) -> Option<String> {
-        let ledger = image.topic_named(LEDGER)?;
+        let ledger = image.topic_by_name(LEDGER)?;
         for (id, party) in self
             .parties
             .iter()

@@ -7,7 +7,7 @@ use controller_core::command::{
     AlterClientQuotas, Command, FeatureUpdate, LimitWish, QuotaAlteration, UpdateFeatures, UpgradeType,
 };
 use metadata::access::Rate;
-use metadata::feature::{self, MILLRACE_VERSION, Ranges};
+use metadata::feature::{self, MILLRACE_VERSION, SupportedFeatures};
 use metadata::image::Image;
 
 use super::steps::Upgrading as Step;
@@ -79,7 +79,7 @@ impl World {
         let marks = [
             (was < is && !before.is_empty(), Mark::LevelRaised),
             (is < was, Mark::LevelLowered),
-            (before.access != after.access, Mark::NewRecordWritten),
+            (before.security != after.security, Mark::NewRecordWritten),
         ];
         marks
             .into_iter()
@@ -88,11 +88,11 @@ impl World {
     }
 
     /// What the next process of a broker runs. Nobody starts the older release once he has seen that the newer one is finalised.
-    pub(super) fn release_of(&self, broker: i32) -> Ranges {
+    pub(super) fn release_of(&self, broker: i32) -> SupportedFeatures {
         let is_older = self.plan.upgrades && self.newer.get(&broker) != Some(&true);
         match is_older && self.newest.feature_level(MILLRACE_VERSION) == 0 {
-            true => feature::first_release(),
-            false => feature::served(),
+            true => feature::first_release_features(),
+            false => feature::supported_features(),
         }
     }
 }

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use futures::FutureExt;
 use metadata::access::{Acl, Operation, PatternType, Permission, ResourceType, ScramMechanism};
-use metadata::config::{LoginSettings, LoginWith, SaslMechanism, Secret};
-use metadata::dump::dump;
+use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
+use metadata::dump::snapshot_records;
 use metadata::image::Image;
 use metadata::record::Record;
 
@@ -161,9 +161,9 @@ fn logins(guarded: &Guarded) -> Result<String> {
         .cluster
         .access_by_login(&Guarded::with_password("SCRAM-SHA-256", PASSWORD));
     let broker = access.bootstrap.split(',').next().unwrap_or_default();
-    let settings = LoginSettings {
+    let settings = SaslClientSettings {
         mechanism: SaslMechanism::Scram(ScramMechanism::Sha256),
-        with: LoginWith::Password {
+        credentials: SaslCredentials::Password {
             user: USER.to_owned(),
             password: Secret::new(PASSWORD),
         },
@@ -214,17 +214,17 @@ fn snapshot() -> Result<String> {
     let mut image = Image::default();
     let rules = (0..COUNT).map(|number| Record::AclAdded(rule(number)));
     image.replay_all(&rules.collect::<Vec<_>>())?;
-    let stored: Vec<_> = dump(&image).map(|record| record.encode()).collect();
+    let stored: Vec<_> = snapshot_records(&image).map(|record| record.encode()).collect();
     let began = Instant::now();
     let records: Result<Vec<_>, _> = stored.iter().map(|bytes| Record::decode(bytes)).collect();
-    let loaded = Image::from_dump(image.dump_header(), records?)?;
+    let loaded = Image::from_snapshot(image.snapshot_header(), records?)?;
     let took = began.elapsed();
     ensure!(loaded == image, "another image came out of the snapshot");
-    at_least("rules", loaded.access.acls.len() as u64, COUNT as u64)?;
+    at_least("rules", loaded.security.acls.len() as u64, COUNT as u64)?;
     at_most("milliseconds", took.as_millis(), &1_000)?;
     Ok(format!(
         "{} rules in {} ms",
-        loaded.access.acls.len(),
+        loaded.security.acls.len(),
         took.as_millis()
     ))
 }

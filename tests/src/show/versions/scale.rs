@@ -87,7 +87,7 @@ impl StandIn {
 
 fn registration(broker: i32) -> broker_says::Says {
     let id = |low: i32| Uuid::from_random_bits((1 << 100) + u128::from(low.cast_unsigned())).to_string();
-    let features = metadata::feature::served().into_iter();
+    let features = metadata::feature::supported_features().into_iter();
     broker_says::Says::Register(v1::Register {
         broker,
         incarnation: id(broker),

@@ -82,7 +82,7 @@ fn remove(line: &Line<'_>) -> Command {
 
 /// `user=alice client-id=* key=value -key`; the name `*` is the default.
 fn quota(line: &Line<'_>) -> Command {
-    let is_part = |key: &str| EntityKind::named(key).is_some() || key == "group";
+    let is_part = |key: &str| EntityKind::from_name(key).is_some() || key == "group";
     let (entity, limits): (Vec<_>, Vec<_>) = line.pairs.iter().partition(|(key, _)| is_part(key));
     let name = |name: &str| (name != "*").then(|| name.to_owned());
     let entity = entity
@@ -177,7 +177,7 @@ fn rule(acl: &Acl) -> String {
 
 fn whom(entity: &QuotaEntity) -> String {
     let parts = EntityKind::ALL.into_iter().filter_map(|kind| {
-        Some(match entity.part(kind)? {
+        Some(match entity.component(kind)? {
             EntityName::Default => format!("{}=*", kind.name()),
             EntityName::Named(name) => format!("{}={name}", kind.name()),
         })

@@ -6,7 +6,7 @@ use controller_core::command::{Command, ElectLeaders, ElectionKind};
 use controller_core::driver::event::TICK_INTERVAL_MS;
 use controller_core::refusal::PartitionName;
 use ids::{BrokerId, LeaderEpoch};
-use metadata::image::LogReach;
+use metadata::image::LogEndPosition;
 
 use super::{Line, Player};
 
@@ -34,9 +34,9 @@ impl Player {
     /// `log BROKER PARTITION end=N [epoch=N] [committed=N]`: what its heartbeats say from now on.
     pub(super) fn log(&mut self, line: &Line<'_>) -> Option<String> {
         let number = |key: &str| line.pairs.get(key).map(|it| it.parse::<i32>().unwrap());
-        let reach = LogReach {
+        let reach = LogEndPosition {
             last_epoch: number("epoch").map(LeaderEpoch),
-            end: number("end").unwrap().into(),
+            end_offset: number("end").unwrap().into(),
         };
         let id = self.partition_id(line.words[1]);
         let logs = &mut self.world.processes.get_mut(&line.broker()).unwrap().logs;

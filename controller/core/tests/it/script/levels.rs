@@ -2,7 +2,7 @@
 
 use controller_core::command::{Command, FeatureUpdate, UpdateFeatures, UpgradeType};
 use ids::ControllerId;
-use metadata::feature::{self, Ranges};
+use metadata::feature::{self, SupportedFeatures};
 use metadata::record::{LevelRange, Record};
 
 use super::{Line, Player};
@@ -23,14 +23,14 @@ impl Player {
             kind,
         });
         let other = match line.says("older-controller") {
-            true => Some(feature::first_release()),
-            false => Some(feature::served()).filter(|_| !line.says("silent-controller")),
+            true => Some(feature::first_release_features()),
+            false => Some(feature::supported_features()).filter(|_| !line.says("silent-controller")),
         };
         let asked = self.world.ask(Command::UpdateFeatures(UpdateFeatures {
             updates: updates.collect(),
             validate_only: line.says("dry-run"),
             controllers: [
-                (ControllerId(101), Some(feature::served())),
+                (ControllerId(101), Some(feature::supported_features())),
                 (ControllerId(102), other),
             ]
             .into(),
@@ -41,8 +41,8 @@ impl Player {
 }
 
 /// What a release runs that knows `metadata.version` up to a level, and no feature that came after the first one.
-pub fn older_release(highest: i16) -> Ranges {
-    let mut ranges = feature::first_release();
+pub fn older_release(highest: i16) -> SupportedFeatures {
+    let mut ranges = feature::first_release_features();
     for (_, range) in ranges
         .iter_mut()
         .filter(|(name, _)| name == feature::METADATA_VERSION)

@@ -1,7 +1,7 @@
 //! What scripts say about brokers that watch each other.
 
 use ids::BrokerId;
-use metadata::testimony::Sign;
+use metadata::testimony::FailureKind;
 
 use super::{Line, Player};
 
@@ -10,8 +10,8 @@ impl Player {
     pub(super) fn sees(&mut self, line: &Line<'_>) -> Option<String> {
         let sign = match line.words[1] {
             "answering" => None,
-            "silent" => Some(Sign::Silence),
-            "closed" => Some(Sign::ClosedPort),
+            "silent" => Some(FailureKind::Unresponsive),
+            "closed" => Some(FailureKind::ClosedPort),
             other => panic!("nobody is seen as {other}"),
         };
         for witness in line.pairs["by"].split(',') {

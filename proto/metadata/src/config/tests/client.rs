@@ -3,11 +3,11 @@
 use crate::config::{ClientSettings, Secret, Store, StoreType, TlsVersion};
 
 fn read(text: &str) -> ClientSettings {
-    ClientSettings::read(text).unwrap()
+    ClientSettings::parse(text).unwrap()
 }
 
-fn refused(text: &str) -> Vec<String> {
-    let errors = ClientSettings::read(text).unwrap_err();
+fn error_lines(text: &str) -> Vec<String> {
+    let errors = ClientSettings::parse(text).unwrap_err();
     errors.iter().map(ToString::to_string).collect()
 }
 
@@ -35,21 +35,21 @@ fn a_store_and_its_passwords_are_read_and_never_shown() {
         password: Some(Secret::new("geheim")),
     };
     assert_eq!(tls.trust_store, Some(trusted));
-    let own = tls.key_store.unwrap();
+    let overrides = tls.key_store.unwrap();
     assert!(
         matches!(
-            own,
+            overrides,
             Store::File {
                 store_type: StoreType::Jks,
                 ..
             }
         ),
-        "as in Kafka: {own:?}"
+        "as in Kafka: {overrides:?}"
     );
     assert_eq!(tls.key_password, Some(Secret::new("geheim")));
     assert_eq!(tls.versions, [TlsVersion::V1_3]);
     assert_eq!(tls.cipher_suites, ["TLS_AES_256_GCM_SHA384"]);
-    assert!(tls.checks_host_name, "unless it is told not to");
+    assert!(tls.verify_hostname, "unless it is told not to");
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn stores_may_stand_in_the_file_itself() {
     let tls = tls.tls.unwrap();
     let text = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----";
     assert_eq!(tls.trust_store, Some(Store::Inline(Secret::new(text))));
-    assert!(!tls.checks_host_name);
+    assert!(!tls.verify_hostname);
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn brokers_are_named_as_kafkas_clients_take_them() {
         .collect();
     assert_eq!(named, ["a 1", "::1 2", "::1 3", "b.example. 4", "fe80::1%eth0 5"]);
     assert_eq!(
-        refused("bootstrap.servers=a:1,b"),
+        error_lines("bootstrap.servers=a:1,b"),
         ["bootstrap.servers=b: wrong type; HOST:PORT, separated by commas; ports go up to 65535"]
     );
 }
@@ -83,7 +83,7 @@ fn brokers_are_named_as_kafkas_clients_take_them() {
 #[test]
 fn what_protects_and_is_misspelt_is_named_without_its_value() {
     assert_eq!(
-        refused("ssl.truststore.pasword=geheim\nsecurity.protocoll=SSL\nssl.ca.location=/ca.pem\n"),
+        error_lines("ssl.truststore.pasword=geheim\nsecurity.protocoll=SSL\nssl.ca.location=/ca.pem\n"),
         [
             "security.protocoll: unknown key; perhaps security.protocol is meant",
             "ssl.ca.location: unknown key; Kafka's clients know no such key; those for certificates begin with \
@@ -95,7 +95,7 @@ fn what_protects_and_is_misspelt_is_named_without_its_value() {
 
 #[test]
 fn what_is_not_spoken_is_refused_with_the_reason() {
-    for (text, told) in [
+    for (text, properties) in [
         (
             "security.protocol=TLS",
             "security.protocol=TLS: not allowed; one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL",
@@ -113,6 +113,6 @@ fn what_is_not_spoken_is_refused_with_the_reason() {
             "line 1: unreadable; \\u needs four hexadecimal digits; a backslash, as in a path, is written twice",
         ),
     ] {
-        assert_eq!(refused(text), [told], "{text}");
+        assert_eq!(error_lines(text), [properties], "{text}");
     }
 }

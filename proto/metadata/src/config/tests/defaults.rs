@@ -2,20 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use crate::config::{Scope, State, Update, Value, ValueType, catalogue, environment_name, overview};
+use crate::config::{
+    KeyState, Scope, UpdateMode, Value, ValueType, catalogue, env_var_name, render_reference_page,
+};
 
-const FACTS: &str = include_str!("../kafka.tsv");
+const KAFKA_TABLE: &str = include_str!("../kafka.tsv");
 
 /// The rows of the table, split again by hand, so that a mistake of the reader shows.
-fn facts() -> Vec<Vec<&'static str>> {
-    let rows = FACTS
+fn kafka_rows() -> Vec<Vec<&'static str>> {
+    let rows = KAFKA_TABLE
         .lines()
         .filter(|line| !line.starts_with('#') && !line.starts_with("scope"));
     rows.map(|line| line.split('\t').collect()).collect()
 }
 
 /// Defaults of ours where Kafka's would break a promise.
-const OURS: [(&str, &str); 3] = [
+const OVERRIDDEN_DEFAULTS: [(&str, &str); 3] = [
     ("controller.quorum.election.timeout.ms", "150"),
     ("controller.quorum.fetch.timeout.ms", "300"),
     ("queued.max.request.bytes", "null"),
@@ -24,7 +26,7 @@ const OURS: [(&str, &str); 3] = [
 #[test]
 fn every_default_is_that_of_the_facts() {
     let mut differing = Vec::new();
-    for row in facts() {
+    for row in kafka_rows() {
         let scope = match row[0] {
             "broker" => Scope::Node,
             "topic" => Scope::Topic,
@@ -32,17 +34,17 @@ fn every_default_is_that_of_the_facts() {
             _ => Scope::ClientMetrics,
         };
         let key = catalogue().find(scope, row[1]).unwrap();
-        let held = match &key.default {
+        let existing = match &key.default {
             None => "required".to_owned(),
-            Some(Value::Absent) => "null".to_owned(),
+            Some(Value::Null) => "null".to_owned(),
             Some(value) => value
                 .text()
                 .filter(|text| !text.is_empty())
                 .unwrap_or_else(|| "\"\"".to_owned()),
         };
-        let ours = OURS.iter().find(|(name, _)| *name == row[1]);
-        if held != ours.map_or(row[3], |(_, default)| default) {
-            differing.push(format!("{} {}: {held}, not {}", row[0], row[1], row[3]));
+        let ours = OVERRIDDEN_DEFAULTS.iter().find(|(name, _)| *name == row[1]);
+        if existing != ours.map_or(row[3], |(_, default)| default) {
+            differing.push(format!("{} {}: {existing}, not {}", row[0], row[1], row[3]));
         }
     }
     assert_eq!(differing, Vec::<String>::new());
@@ -50,13 +52,13 @@ fn every_default_is_that_of_the_facts() {
 
 #[test]
 fn every_key_of_the_facts_is_known_and_none_is_lost() {
-    let rows = facts();
+    let rows = kafka_rows();
     assert_eq!(
         rows.len(),
         450,
         "the facts of Kafka 4.4: 382 keys of a node, 38 of a topic, 30 of groups and client metrics"
     );
-    let of_millrace = [
+    let millrace_keys = [
         "allow.everyone.if.no.acl.found",
         "broker.session.disconnect.grace.ms",
         "broker.session.silence.ms",
@@ -70,7 +72,7 @@ fn every_key_of_the_facts_is_known_and_none_is_lost() {
     ];
     let scopes = [Scope::Node, Scope::Topic, Scope::Group, Scope::ClientMetrics];
     let known: usize = scopes.map(|scope| catalogue().keys(scope).count()).iter().sum();
-    assert_eq!(known, rows.len() + of_millrace.len());
+    assert_eq!(known, rows.len() + millrace_keys.len());
 }
 
 #[test]
@@ -82,7 +84,7 @@ fn every_default_but_of_the_voters_is_allowed_by_its_own_rule() {
             .filter(|key| !allowed_empty.contains(&key.name))
         {
             assert!(
-                key.valid.allows(&key.default_value()),
+                key.validator.allows(&key.default_value()),
                 "{} refuses its own default",
                 key.name
             );
@@ -94,10 +96,10 @@ fn every_default_but_of_the_voters_is_allowed_by_its_own_rule() {
 fn every_key_has_an_environment_variable_of_its_own() {
     let names: BTreeSet<String> = catalogue()
         .keys(Scope::Node)
-        .map(|key| environment_name(key.name))
+        .map(|key| env_var_name(key.name))
         .collect();
     assert_eq!(names.len(), catalogue().keys(Scope::Node).count());
-    assert_eq!(environment_name("node.id"), "MILLRACE_CONF_NODE_ID");
+    assert_eq!(env_var_name("node.id"), "MILLRACE_CONF_NODE_ID");
 }
 
 #[test]
@@ -131,8 +133,8 @@ fn secrets_are_those_of_type_password() {
 fn what_is_served_or_refused_says_what_it_is_for() {
     for scope in [Scope::Node, Scope::Topic] {
         for key in catalogue().keys(scope) {
-            let explained = !key.purpose.is_empty();
-            assert_eq!(explained, key.state != State::WithoutEffect, "{}", key.name);
+            let explained = !key.description.is_empty();
+            assert_eq!(explained, key.state != KeyState::Ignored, "{}", key.name);
         }
     }
 }
@@ -141,10 +143,10 @@ fn what_is_served_or_refused_says_what_it_is_for() {
 fn no_key_that_is_only_set_at_run_time_is_taken_without_effect() {
     for key in catalogue()
         .keys(Scope::Node)
-        .filter(|key| key.update == Update::OnlyDynamic)
+        .filter(|key| key.update == UpdateMode::OnlyDynamic)
     {
         assert!(
-            matches!(key.state, State::Protection | State::Served),
+            matches!(key.state, KeyState::Rejected | KeyState::Supported),
             "{}",
             key.name
         );
@@ -155,7 +157,7 @@ fn no_key_that_is_only_set_at_run_time_is_taken_without_effect() {
 fn the_page_of_keys_is_current() {
     let page = include_str!("../../../../../deploy/docs/configuration.md");
     assert!(
-        page == overview(),
+        page == render_reference_page(),
         "deploy/docs/configuration.md is not what `millrace keys` prints"
     );
 }

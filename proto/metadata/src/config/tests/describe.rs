@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use super::broker;
 use crate::config::{
-    Effective, Layers, NodeConfig, NodeId, Role, Source, describe_broker, describe_cluster_default,
-    describe_topic,
+    ConfigDescription, ConfigLayers, ConfigSource, NodeConfig, NodeId, Role, describe_broker,
+    describe_cluster_default, describe_topic,
 };
 
 fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
@@ -16,13 +16,13 @@ fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn bare() -> NodeConfig {
-    NodeConfig::bare(Role::Broker, NodeId(1))
+fn default_config() -> NodeConfig {
+    NodeConfig::with_defaults(Role::Broker, NodeId(1))
 }
 
-fn topic(overrides: &[(&str, &str)], cluster: &[(&str, &str)], node: &NodeConfig) -> Vec<Effective> {
+fn topic(overrides: &[(&str, &str)], cluster: &[(&str, &str)], node: &NodeConfig) -> Vec<ConfigDescription> {
     let (topic, cluster) = (map(overrides), map(cluster));
-    describe_topic(&Layers {
+    describe_topic(&ConfigLayers {
         topic: &topic,
         node_dynamic: &(),
         cluster: &cluster,
@@ -31,7 +31,7 @@ fn topic(overrides: &[(&str, &str)], cluster: &[(&str, &str)], node: &NodeConfig
 }
 
 /// Name, value and source of each synonym of a key.
-fn said(entries: &[Effective], name: &str) -> Vec<(String, String, i8)> {
+fn synonyms_of(entries: &[ConfigDescription], name: &str) -> Vec<(String, String, i8)> {
     let entry = find(entries, name);
     let text = |value: &Option<String>| value.clone().unwrap_or_default();
     entry
@@ -41,7 +41,7 @@ fn said(entries: &[Effective], name: &str) -> Vec<(String, String, i8)> {
         .collect()
 }
 
-fn find<'a>(entries: &'a [Effective], name: &str) -> &'a Effective {
+fn find<'a>(entries: &'a [ConfigDescription], name: &str) -> &'a ConfigDescription {
     entries.iter().find(|entry| entry.name == name).unwrap()
 }
 
@@ -57,7 +57,7 @@ fn every_topic_configuration_is_told_with_value_source_and_type() {
     let entries = topic(
         &[("cleanup.policy", "compact"), ("segment.ms", "123456")],
         &[("min.insync.replicas", "1")],
-        &bare(),
+        &default_config(),
     );
     let seen = |name: &str| {
         let entry = find(&entries, name);
@@ -85,60 +85,63 @@ fn every_topic_configuration_is_told_with_value_source_and_type() {
 #[test]
 fn synonyms_go_from_the_topic_down_to_the_default_and_leave_out_what_is_not_set() {
     let overrides = [("retention.ms", "5000"), ("min.insync.replicas", "1")];
-    let entries = topic(&overrides, &[("min.insync.replicas", "1")], &bare());
+    let entries = topic(&overrides, &[("min.insync.replicas", "1")], &default_config());
     assert_eq!(
-        said(&entries, "retention.ms"),
+        synonyms_of(&entries, "retention.ms"),
         owned(&[("retention.ms", "5000", 1)])
     );
     assert_eq!(
-        said(&entries, "min.insync.replicas"),
+        synonyms_of(&entries, "min.insync.replicas"),
         owned(&[
             ("min.insync.replicas", "1", 1),
             ("min.insync.replicas", "1", 3),
             ("min.insync.replicas", "1", 5)
         ])
     );
-    assert_eq!(said(&entries, "segment.ms"), owned(&[]));
-    assert_eq!(said(&entries, "flush.ms"), owned(&[]));
-    assert_eq!(said(&entries, "segment.jitter.ms"), owned(&[]));
-    assert_eq!(said(&entries, "remote.storage.enable"), owned(&[]));
+    assert_eq!(synonyms_of(&entries, "segment.ms"), owned(&[]));
+    assert_eq!(synonyms_of(&entries, "flush.ms"), owned(&[]));
+    assert_eq!(synonyms_of(&entries, "segment.jitter.ms"), owned(&[]));
+    assert_eq!(synonyms_of(&entries, "remote.storage.enable"), owned(&[]));
     assert_eq!(
-        said(&entries, "cleanup.policy"),
+        synonyms_of(&entries, "cleanup.policy"),
         owned(&[("log.cleanup.policy", "delete", 5)])
     );
     assert_eq!(
-        said(&entries, "max.compaction.lag.ms"),
+        synonyms_of(&entries, "max.compaction.lag.ms"),
         owned(&[("log.cleaner.max.compaction.lag.ms", "9223372036854775807", 5)])
     );
 }
 
 #[test]
 fn overrides_of_one_broker_come_before_those_of_all() {
-    let (own, all) = (
+    let (overrides, all) = (
         map(&[("log.index.interval.bytes", "6000")]),
         map(&[("log.index.interval.bytes", "5000")]),
     );
-    let node = bare();
-    let entries = describe_broker(&node, &own, &all);
+    let node = default_config();
+    let entries = describe_broker(&node, &overrides, &all);
     let expected = [
         ("log.index.interval.bytes", "6000", 2),
         ("log.index.interval.bytes", "5000", 3),
         ("log.index.interval.bytes", "4096", 5),
     ];
-    assert_eq!(said(&entries, "log.index.interval.bytes"), owned(&expected));
-    let topics = describe_topic(&Layers {
+    assert_eq!(
+        synonyms_of(&entries, "log.index.interval.bytes"),
+        owned(&expected)
+    );
+    let topics = describe_topic(&ConfigLayers {
         topic: &(),
-        node_dynamic: &own,
+        node_dynamic: &overrides,
         cluster: &all,
         node: &node,
     });
-    assert_eq!(said(&topics, "index.interval.bytes"), owned(&expected));
+    assert_eq!(synonyms_of(&topics, "index.interval.bytes"), owned(&expected));
     assert_eq!(
         find(&topics, "index.interval.bytes").value.as_deref(),
         Some("6000")
     );
     assert_eq!(
-        said(&describe_cluster_default(&all), "log.index.interval.bytes"),
+        synonyms_of(&describe_cluster_default(&all), "log.index.interval.bytes"),
         owned(&expected[1..2])
     );
 }
@@ -159,16 +162,16 @@ fn values_are_shown_as_understood_and_kept_as_written() {
     let entries = topic(
         &[("retention.ms", " 5000 "), ("preallocate", "FALSE")],
         &[],
-        &bare(),
+        &default_config(),
     );
     let retention = find(&entries, "retention.ms");
     assert_eq!(
-        (retention.value.as_deref(), retention.written.as_deref()),
+        (retention.value.as_deref(), retention.raw_value.as_deref()),
         (Some("5000"), Some(" 5000 "))
     );
     let preallocate = find(&entries, "preallocate");
     assert_eq!(
-        (preallocate.value.as_deref(), preallocate.written.as_deref()),
+        (preallocate.value.as_deref(), preallocate.raw_value.as_deref()),
         (Some("false"), Some("FALSE"))
     );
 }
@@ -177,7 +180,7 @@ fn values_are_shown_as_understood_and_kept_as_written() {
 fn a_broker_tells_its_configuration_as_kafka_does() {
     let node = broker(&[("auto.create.topics.enable", "true"), ("num.partitions", "1")]).unwrap();
     let entries = describe_broker(&node, &(), &());
-    let told = |name: &str| {
+    let properties = |name: &str| {
         let entry = find(&entries, name);
         let code = entry.value_type.map(|value_type| value_type.code()).unwrap();
         (
@@ -186,7 +189,7 @@ fn a_broker_tells_its_configuration_as_kafka_does() {
             code,
             entry.read_only,
             entry.sensitive,
-            said(&entries, name),
+            synonyms_of(&entries, name),
         )
     };
     let text = |value: &str| Some(value.to_owned());
@@ -213,10 +216,13 @@ fn a_broker_tells_its_configuration_as_kafka_does() {
     ];
     for (name, value, source, code, read_only, sensitive) in expected {
         let synonyms = owned(&[(name, value.as_deref().unwrap(), 5)]);
-        assert_eq!(told(name), (value, source, code, read_only, sensitive, synonyms));
+        assert_eq!(
+            properties(name),
+            (value, source, code, read_only, sensitive, synonyms)
+        );
     }
     assert_eq!(
-        told("num.partitions"),
+        properties("num.partitions"),
         (
             text("1"),
             4,
@@ -226,9 +232,9 @@ fn a_broker_tells_its_configuration_as_kafka_does() {
             owned(&[("num.partitions", "1", 4), ("num.partitions", "1", 5)])
         )
     );
-    assert_eq!(told("log.retention.ms"), (None, 5, 5, false, false, vec![]));
-    assert_eq!(told("sasl.jaas.config"), (None, 5, 9, false, true, vec![]));
-    assert_eq!(told("node.id").0, text("7"));
+    assert_eq!(properties("log.retention.ms"), (None, 5, 5, false, false, vec![]));
+    assert_eq!(properties("sasl.jaas.config"), (None, 5, 9, false, true, vec![]));
+    assert_eq!(properties("node.id").0, text("7"));
     assert!(
         !entries
             .iter()
@@ -244,15 +250,15 @@ fn a_broker_tells_its_configuration_as_kafka_does() {
 #[test]
 fn an_override_that_no_catalogue_knows_is_a_secret_of_no_type() {
     let all = map(&[("nonsense", "1"), ("follower.replication.throttled.rate", "5")]);
-    let node = bare();
+    let node = default_config();
     let entries = describe_broker(&node, &(), &all);
-    let strange = find(&entries, "nonsense");
+    let is_unknown = find(&entries, "nonsense");
     assert_eq!(
         (
-            strange.value.as_deref(),
-            strange.value_type,
-            strange.sensitive,
-            strange.read_only
+            is_unknown.value.as_deref(),
+            is_unknown.value_type,
+            is_unknown.sensitive,
+            is_unknown.read_only
         ),
         (None, None, true, true)
     );
@@ -266,14 +272,14 @@ fn an_override_that_no_catalogue_knows_is_a_secret_of_no_type() {
 
 #[test]
 fn election_timeouts_are_described_with_the_defaults_that_hold() {
-    let node = NodeConfig::bare(Role::Controller, NodeId(1));
+    let node = NodeConfig::with_defaults(Role::Controller, NodeId(1));
     let described = describe_broker(&node, &(), &());
-    for (key, wanted) in [
+    for (key, expected) in [
         ("controller.quorum.election.timeout.ms", "150"),
         ("controller.quorum.fetch.timeout.ms", "300"),
     ] {
         let found = described.iter().find(|config| config.name == key).unwrap();
-        assert_eq!(found.value.as_deref(), Some(wanted));
-        assert_eq!(found.source, Source::Default);
+        assert_eq!(found.value.as_deref(), Some(expected));
+        assert_eq!(found.source, ConfigSource::Default);
     }
 }

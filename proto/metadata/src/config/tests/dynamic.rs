@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::config::{NodeConfig, Problem, connections_by_address, listener_value, validate_override};
+use crate::config::{ConfigErrorKind, NodeConfig, listener_value, parse_per_ip_limits, validate_override};
 use crate::record::ConfigResource;
 use ids::BrokerId;
 
@@ -33,38 +33,46 @@ fn a_key_that_no_catalogue_knows_is_kept() {
 #[test]
 fn what_is_read_at_the_start_or_is_no_value_of_the_key_is_refused() {
     for (key, value, problem) in [
-        ("log.dirs", "/x", Problem::OutOfRange),
-        ("node.id", "9", Problem::OutOfRange),
-        ("num.partitions", "2", Problem::OutOfRange),
-        ("listeners", "PLAINTEXT://127.0.0.1:1", Problem::OutOfRange),
-        ("broker.session.timeout.ms", "5000", Problem::OutOfRange),
-        ("num.io.threads", "x", Problem::WrongType),
-        ("num.io.threads", "0", Problem::OutOfRange),
-        ("max.connections", "0", Problem::OutOfRange),
-        ("compression.type", "lz5", Problem::OutOfRange),
-        ("log.cleanup.policy", "foo", Problem::OutOfRange),
-        ("sasl.enabled.mechanisms", "PLAIN", Problem::OutOfRange),
+        ("log.dirs", "/x", ConfigErrorKind::OutOfRange),
+        ("node.id", "9", ConfigErrorKind::OutOfRange),
+        ("num.partitions", "2", ConfigErrorKind::OutOfRange),
+        (
+            "listeners",
+            "PLAINTEXT://127.0.0.1:1",
+            ConfigErrorKind::OutOfRange,
+        ),
+        ("broker.session.timeout.ms", "5000", ConfigErrorKind::OutOfRange),
+        ("num.io.threads", "x", ConfigErrorKind::WrongType),
+        ("num.io.threads", "0", ConfigErrorKind::OutOfRange),
+        ("max.connections", "0", ConfigErrorKind::OutOfRange),
+        ("compression.type", "lz5", ConfigErrorKind::OutOfRange),
+        ("log.cleanup.policy", "foo", ConfigErrorKind::OutOfRange),
+        ("sasl.enabled.mechanisms", "PLAIN", ConfigErrorKind::OutOfRange),
         (
             "listener.name.x.plain.sasl.jaas.config",
             "hunter2",
-            Problem::OutOfRange,
+            ConfigErrorKind::OutOfRange,
         ),
-        ("max.connection.creation.rate", "0", Problem::OutOfRange),
+        ("max.connection.creation.rate", "0", ConfigErrorKind::OutOfRange),
         (
             "max.connections.per.ip.overrides",
             "orders:5",
-            Problem::OutOfRange,
+            ConfigErrorKind::OutOfRange,
         ),
         (
             "listener.name.out.max.connection.creation.rate",
             "x",
-            Problem::WrongType,
+            ConfigErrorKind::WrongType,
         ),
-        ("leader.replication.throttled.rate", "-5", Problem::OutOfRange),
+        (
+            "leader.replication.throttled.rate",
+            "-5",
+            ConfigErrorKind::OutOfRange,
+        ),
     ] {
         for resource in [&ONE, &ALL] {
-            let refused = validate_override(resource, key, value).unwrap_err();
-            assert_eq!((refused.key.as_str(), refused.problem), (key, problem));
+            let reject = validate_override(resource, key, value).unwrap_err();
+            assert_eq!((reject.key.as_str(), reject.kind), (key, problem));
         }
     }
 }
@@ -94,31 +102,34 @@ fn a_listener_has_the_value_that_was_given_for_it_alone_wherever_that_was() {
         pairs(&[]),
         pairs(&[("listener.name.out.max.connection.creation.rate", "7")]),
     );
-    let own = pairs(&[
+    let overrides = pairs(&[
         ("listener.name.out.max.connection.creation.rate", "9"),
         (RATE, "60"),
     ]);
-    for (listener, own, cluster, rate) in [
+    for (listener, overrides, cluster, rate) in [
         ("OUT", &nothing, &nothing, 5),
         ("OUT", &nothing, &all, 7),
-        ("OUT", &own, &all, 9),
+        ("OUT", &overrides, &all, 9),
         ("IN", &nothing, &all, 50),
-        ("IN", &own, &all, 60),
+        ("IN", &overrides, &all, 60),
     ] {
-        let value = listener_value(RATE, listener, &node, own, cluster);
+        let value = listener_value(RATE, listener, &node, overrides, cluster);
         assert_eq!(value.integer(), Some(rate), "{listener}");
     }
 }
 
 #[test]
 fn addresses_of_both_versions_have_limits_of_their_own() {
-    let limits = connections_by_address(" 10.0.0.7:100, ::1:5,::ffff:10.0.0.8:0").expect("they are right");
-    let told: Vec<(String, u32)> = limits
+    let limits = parse_per_ip_limits(" 10.0.0.7:100, ::1:5,::ffff:10.0.0.8:0").expect("they are right");
+    let properties: Vec<(String, u32)> = limits
         .into_iter()
         .map(|(address, count)| (address.to_string(), count))
         .collect();
     let expected = [("10.0.0.7", 100), ("10.0.0.8", 0), ("::1", 5)];
-    assert_eq!(told, expected.map(|(address, count)| (address.to_owned(), count)));
+    assert_eq!(
+        properties,
+        expected.map(|(address, count)| (address.to_owned(), count))
+    );
     for wrong in [
         "10.0.0.7",
         "10.0.0.7:-1",
@@ -126,6 +137,6 @@ fn addresses_of_both_versions_have_limits_of_their_own() {
         "orders.example:5",
         ":5",
     ] {
-        assert!(connections_by_address(wrong).is_err(), "{wrong}");
+        assert!(parse_per_ip_limits(wrong).is_err(), "{wrong}");
     }
 }

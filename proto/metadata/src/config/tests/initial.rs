@@ -23,7 +23,7 @@ fn with_password(
     InitialCredential {
         user: user.to_owned(),
         mechanism,
-        with: InitialSecret::Password {
+        secret: InitialSecret::Password {
             password: Secret::new(password),
             salt: None,
         },
@@ -54,18 +54,18 @@ fn what_was_salted_elsewhere_is_taken_as_it_is() {
         salted_password: Bytes::from_static(b"password"),
         salt: Bytes::from_static(b"salt"),
     };
-    assert_eq!(read(text).unwrap()[0].with, with);
+    assert_eq!(read(text).unwrap()[0].secret, with);
     let text = "SCRAM-SHA-256=[name=alice,salt=c2FsdA==,password=hidden]";
     let with = InitialSecret::Password {
         password: Secret::new("hidden"),
         salt: Some(Bytes::from_static(b"salt")),
     };
-    assert_eq!(read(text).unwrap()[0].with, with);
+    assert_eq!(read(text).unwrap()[0].secret, with);
 }
 
 #[test]
 fn what_cannot_be_read_is_refused_by_its_number_and_never_shown() {
-    let refused = [
+    let reject = [
         ("hidden", "number 1 has no ["),
         (
             "SCRAM-MD5=[name=a,password=hidden]",
@@ -100,14 +100,14 @@ fn what_cannot_be_read_is_refused_by_its_number_and_never_shown() {
             "number 2 has the name and the mechanism of one before it",
         ),
     ];
-    for (text, expected) in refused {
-        let why = read(text).unwrap_err();
+    for (text, expected) in reject {
+        let reason = read(text).unwrap_err();
         assert!(
-            why.starts_with("initial.scram.credentials: wrong type; number "),
-            "{why}"
+            reason.starts_with("initial.scram.credentials: wrong type; number "),
+            "{reason}"
         );
-        assert!(why.contains(expected), "{text}: {why}");
-        assert!(!why.contains("hidden") && !why.contains("dden"), "{why}");
+        assert!(reason.contains(expected), "{text}: {reason}");
+        assert!(!reason.contains("hidden") && !reason.contains("dden"), "{reason}");
     }
 }
 

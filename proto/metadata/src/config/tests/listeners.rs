@@ -1,21 +1,21 @@
 //! Listeners and voters: what is refused, and which key the line names (BC-055).
 
 use super::{broker, controller};
-use crate::config::{BrokerSettings, ConfigError, ControllerSettings, Problem};
+use crate::config::{BrokerSettings, ConfigError, ConfigErrorKind, ControllerSettings};
 
-fn refused_broker(extra: &[(&str, &str)]) -> Vec<ConfigError> {
+fn broker_errors(extra: &[(&str, &str)]) -> Vec<ConfigError> {
     let node = broker(extra).unwrap();
     BrokerSettings::from_config(&node).unwrap_err()
 }
 
-fn refused_controller(extra: &[(&str, &str)]) -> Vec<ConfigError> {
+fn controller_errors(extra: &[(&str, &str)]) -> Vec<ConfigError> {
     let node = controller(extra).unwrap();
     ControllerSettings::from_config(&node).unwrap_err()
 }
 
-fn only(errors: &[ConfigError]) -> (&str, Problem) {
+fn single_error(errors: &[ConfigError]) -> (&str, ConfigErrorKind) {
     assert_eq!(errors.len(), 1, "{errors:?}");
-    (errors[0].key.as_str(), errors[0].problem)
+    (errors[0].key.as_str(), errors[0].kind)
 }
 
 #[test]
@@ -43,14 +43,14 @@ fn a_broker_has_its_listeners_with_what_they_tell_others() {
     let [plain, inside, secret] = &settings.listeners[..] else {
         panic!("{:?}", settings.listeners)
     };
-    let told = plain.advertised.as_ref().unwrap();
+    let properties = plain.advertised.as_ref().unwrap();
     assert_eq!(
-        (told.host.as_deref(), told.port),
+        (properties.host.as_deref(), properties.port),
         (Some("broker.example"), Some(19092))
     );
     assert_eq!((inside.bind.host.as_deref(), inside.bind.port), (Some("::1"), 0));
-    let told = inside.advertised.as_ref().unwrap();
-    assert_eq!((told.host.as_deref(), told.port), (None, None));
+    let properties = inside.advertised.as_ref().unwrap();
+    assert_eq!((properties.host.as_deref(), properties.port), (None, None));
     assert_eq!(
         (secret.bind.host.as_deref(), secret.advertised.as_ref()),
         (None, None)
@@ -59,15 +59,15 @@ fn a_broker_has_its_listeners_with_what_they_tell_others() {
 
 #[test]
 fn what_nobody_can_dial_is_never_told() {
-    for given in [
+    for provided in [
         ("advertised.listeners", "PLAINTEXT://0.0.0.0:9092"),
         ("listeners", "PLAINTEXT://0.0.0.0:9092"),
         ("listeners", "PLAINTEXT://[::]:9092"),
     ] {
         assert_eq!(
-            only(&refused_broker(&[given])),
-            ("advertised.listeners", Problem::Conflict),
-            "{given:?}"
+            single_error(&broker_errors(&[provided])),
+            ("advertised.listeners", ConfigErrorKind::Conflict),
+            "{provided:?}"
         );
     }
 }
@@ -75,52 +75,92 @@ fn what_nobody_can_dial_is_never_told() {
 #[test]
 fn broken_listeners_are_refused_by_their_key() {
     let cases = [
-        ("listeners", "127.0.0.1:9092", Problem::WrongType),
-        ("listeners", "PLAINTEXT://127.0.0.1", Problem::WrongType),
-        ("listeners", "PLAINTEXT://127.0.0.1:99999", Problem::WrongType),
-        ("listeners", "PLAINTEXT://::1:9092", Problem::WrongType),
-        ("listeners", "://x:9092", Problem::WrongType),
+        ("listeners", "127.0.0.1:9092", ConfigErrorKind::WrongType),
+        ("listeners", "PLAINTEXT://127.0.0.1", ConfigErrorKind::WrongType),
+        (
+            "listeners",
+            "PLAINTEXT://127.0.0.1:99999",
+            ConfigErrorKind::WrongType,
+        ),
+        ("listeners", "PLAINTEXT://::1:9092", ConfigErrorKind::WrongType),
+        ("listeners", "://x:9092", ConfigErrorKind::WrongType),
         (
             "listeners",
             "PLAINTEXT://:9092,PLAINTEXT://:9093",
-            Problem::Conflict,
+            ConfigErrorKind::Conflict,
         ),
         (
             "listeners",
             "PLAINTEXT://:9092,plaintext://:9093",
-            Problem::Conflict,
+            ConfigErrorKind::Conflict,
         ),
-        ("listeners", "OTHER://:9093,PLAINTEXT://:9092", Problem::Conflict),
+        (
+            "listeners",
+            "OTHER://:9093,PLAINTEXT://:9092",
+            ConfigErrorKind::Conflict,
+        ),
         (
             "listener.security.protocol.map",
             "PLAINTEXT:PLAINTEXT,X:TLS",
-            Problem::OutOfRange,
+            ConfigErrorKind::OutOfRange,
         ),
         (
             "advertised.listeners",
             "PLAINTEXT://a:1,OTHER://b:2",
-            Problem::Conflict,
+            ConfigErrorKind::Conflict,
         ),
-        ("inter.broker.listener.name", "OTHER", Problem::Conflict),
-        ("controller.listener.names", "PLAINTEXT", Problem::Conflict),
-        ("controller.quorum.voters", "127.0.0.1:19091", Problem::WrongType),
-        ("controller.quorum.voters", "1@127.0.0.1", Problem::WrongType),
-        ("controller.quorum.voters", "1@127.0.0.1:0", Problem::WrongType),
-        ("controller.quorum.voters", "-1@127.0.0.1:5", Problem::WrongType),
-        ("controller.quorum.voters", "1@0.0.0.0:5", Problem::Conflict),
-        ("controller.quorum.voters", "1@a:5,1@b:5", Problem::Conflict),
-        ("controller.quorum.voters", "1@a:5,2@a:5", Problem::Conflict),
-        ("controller.quorum.voters", "7@a:5", Problem::Conflict),
-        ("cluster.id", "a b", Problem::OutOfRange),
-        ("broker.heartbeat.interval.ms", "9000", Problem::Conflict),
-        ("replica.fetch.wait.max.ms", "0", Problem::OutOfRange),
-        ("replica.socket.timeout.ms", "400", Problem::Conflict),
-        ("default.replication.factor", "0", Problem::OutOfRange),
-        ("default.replication.factor", "40000", Problem::OutOfRange),
+        ("inter.broker.listener.name", "OTHER", ConfigErrorKind::Conflict),
+        (
+            "controller.listener.names",
+            "PLAINTEXT",
+            ConfigErrorKind::Conflict,
+        ),
+        (
+            "controller.quorum.voters",
+            "127.0.0.1:19091",
+            ConfigErrorKind::WrongType,
+        ),
+        (
+            "controller.quorum.voters",
+            "1@127.0.0.1",
+            ConfigErrorKind::WrongType,
+        ),
+        (
+            "controller.quorum.voters",
+            "1@127.0.0.1:0",
+            ConfigErrorKind::WrongType,
+        ),
+        (
+            "controller.quorum.voters",
+            "-1@127.0.0.1:5",
+            ConfigErrorKind::WrongType,
+        ),
+        (
+            "controller.quorum.voters",
+            "1@0.0.0.0:5",
+            ConfigErrorKind::Conflict,
+        ),
+        (
+            "controller.quorum.voters",
+            "1@a:5,1@b:5",
+            ConfigErrorKind::Conflict,
+        ),
+        (
+            "controller.quorum.voters",
+            "1@a:5,2@a:5",
+            ConfigErrorKind::Conflict,
+        ),
+        ("controller.quorum.voters", "7@a:5", ConfigErrorKind::Conflict),
+        ("cluster.id", "a b", ConfigErrorKind::OutOfRange),
+        ("broker.heartbeat.interval.ms", "9000", ConfigErrorKind::Conflict),
+        ("replica.fetch.wait.max.ms", "0", ConfigErrorKind::OutOfRange),
+        ("replica.socket.timeout.ms", "400", ConfigErrorKind::Conflict),
+        ("default.replication.factor", "0", ConfigErrorKind::OutOfRange),
+        ("default.replication.factor", "40000", ConfigErrorKind::OutOfRange),
     ];
     for (key, value, problem) in cases {
         assert_eq!(
-            only(&refused_broker(&[(key, value)])),
+            single_error(&broker_errors(&[(key, value)])),
             (key, problem),
             "{key}={value}"
         );
@@ -135,8 +175,8 @@ fn one_port_serves_two_listeners_only_as_two_families_of_addresses() {
     );
     let clash = ("listeners", "PLAINTEXT://127.0.0.1:9092,SIX://127.0.0.2:9092");
     assert_eq!(
-        only(&refused_broker(&[map, clash])),
-        ("listeners", Problem::Conflict)
+        single_error(&broker_errors(&[map, clash])),
+        ("listeners", ConfigErrorKind::Conflict)
     );
     let pair = ("listeners", "PLAINTEXT://127.0.0.1:9092,SIX://[::1]:9092");
     BrokerSettings::from_config(&broker(&[map, pair]).unwrap()).unwrap();
@@ -149,8 +189,8 @@ fn the_inter_broker_listener_is_named_once() {
         ("security.inter.broker.protocol", "PLAINTEXT"),
     ];
     assert_eq!(
-        only(&refused_broker(&both)),
-        ("inter.broker.listener.name", Problem::Conflict)
+        single_error(&broker_errors(&both)),
+        ("inter.broker.listener.name", ConfigErrorKind::Conflict)
     );
 }
 
@@ -168,22 +208,37 @@ fn a_broker_finds_the_controllers_by_voters_or_by_bootstrap_servers() {
         .collect();
     assert_eq!(seen, [(None, "a", 1), (None, "::1", 2)]);
 
-    let neither = refused_broker(&[("controller.quorum.voters", "")]);
-    assert_eq!(only(&neither), ("controller.quorum.voters", Problem::Missing));
+    let neither = broker_errors(&[("controller.quorum.voters", "")]);
+    assert_eq!(
+        single_error(&neither),
+        ("controller.quorum.voters", ConfigErrorKind::Missing)
+    );
 }
 
 #[test]
 fn a_controller_is_among_its_voters_and_has_only_its_own_listeners() {
     let cases = [
-        ("controller.quorum.voters", "2@127.0.0.1:19092", Problem::Conflict),
-        ("controller.quorum.voters", "", Problem::Missing),
-        ("listeners", "PLAINTEXT://127.0.0.1:9092", Problem::Conflict),
-        ("controller.listener.names", "OTHER", Problem::Conflict),
-        ("controller.quorum.election.timeout.ms", "20", Problem::OutOfRange),
+        (
+            "controller.quorum.voters",
+            "2@127.0.0.1:19092",
+            ConfigErrorKind::Conflict,
+        ),
+        ("controller.quorum.voters", "", ConfigErrorKind::Missing),
+        (
+            "listeners",
+            "PLAINTEXT://127.0.0.1:9092",
+            ConfigErrorKind::Conflict,
+        ),
+        ("controller.listener.names", "OTHER", ConfigErrorKind::Conflict),
+        (
+            "controller.quorum.election.timeout.ms",
+            "20",
+            ConfigErrorKind::OutOfRange,
+        ),
     ];
     for (key, value, problem) in cases {
-        let errors = refused_controller(&[(key, value)]);
-        assert_eq!(errors[0].problem, problem, "{key}={value}: {errors:?}");
+        let errors = controller_errors(&[(key, value)]);
+        assert_eq!(errors[0].kind, problem, "{key}={value}: {errors:?}");
     }
     let settings = ControllerSettings::from_config(&controller(&[]).unwrap()).unwrap();
     assert_eq!(

@@ -5,12 +5,12 @@ use std::time::Duration;
 use super::{broker, controller, pairs};
 use crate::access::ScramMechanism;
 use crate::config::{
-    BrokerSettings, ClientAuth, ClientSettings, ConfigError, ControllerSettings, LoginWith, NodeConfig,
-    SaslMechanism, SaslSettings, Secret,
+    BrokerSettings, ClientAuth, ClientSettings, ConfigError, ControllerSettings, NodeConfig, SaslCredentials,
+    SaslMechanism, SaslServerSettings, Secret,
 };
 
 const PLAIN: &str = "listener.name.inside.plain.sasl.jaas.config";
-const OF_PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"node\" password=\"geheim\" user_node=\"geheim\" user_alice=\"hunter2\";";
+const PLAIN_JAAS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"node\" password=\"geheim\" user_node=\"geheim\" user_alice=\"hunter2\";";
 const SCRAM: SaslMechanism = SaslMechanism::Scram(ScramMechanism::Sha512);
 
 const BASE: [(&str, &str); 6] = [
@@ -22,15 +22,15 @@ const BASE: [(&str, &str); 6] = [
     ("inter.broker.listener.name", "INSIDE"),
     ("sasl.enabled.mechanisms", "PLAIN"),
     ("sasl.mechanism.inter.broker.protocol", "PLAIN"),
-    (PLAIN, OF_PLAIN),
+    (PLAIN, PLAIN_JAAS),
 ];
 
 fn settings(extra: &[(&str, &str)]) -> Result<BrokerSettings, Vec<ConfigError>> {
-    let given: Vec<_> = BASE.iter().chain(extra).copied().collect();
-    BrokerSettings::from_config(&broker(&given)?)
+    let provided: Vec<_> = BASE.iter().chain(extra).copied().collect();
+    BrokerSettings::from_config(&broker(&provided)?)
 }
 
-fn inside(extra: &[(&str, &str)]) -> SaslSettings {
+fn inside_sasl(extra: &[(&str, &str)]) -> SaslServerSettings {
     settings(extra).unwrap().listeners[0].sasl.clone().unwrap()
 }
 
@@ -52,24 +52,28 @@ fn users_log_in_with_a_password_and_so_does_the_broker() {
         .map(|(name, word)| (name.as_str(), word.reveal()))
         .collect();
     assert_eq!(users, [("alice", "hunter2"), ("node", "geheim")]);
-    let login = settings.login_to_brokers.unwrap();
-    assert_eq!(login.mechanism, SaslMechanism::Plain);
-    let with = LoginWith::Password {
+    let sasl_client = settings.inter_broker_sasl.unwrap();
+    assert_eq!(sasl_client.mechanism, SaslMechanism::Plain);
+    let with = SaslCredentials::Password {
         user: "node".to_owned(),
         password: Secret::new("geheim"),
     };
-    assert_eq!(login.with, with);
-    assert_eq!(settings.login_to_controllers, None, "no name of theirs is given");
+    assert_eq!(sasl_client.credentials, with);
+    assert_eq!(settings.controller_sasl, None, "no name of theirs is given");
 }
 
 #[test]
 fn a_listener_and_a_mechanism_have_keys_of_their_own() {
-    let usual = inside(&[]);
+    let defaults = inside_sasl(&[]);
     assert_eq!(
-        (usual.token_bytes_max, usual.failure_delay, usual.sessions.len()),
+        (
+            defaults.receive_bytes_max,
+            defaults.failure_delay,
+            defaults.session_lifetimes.len()
+        ),
         (524_288, Duration::from_millis(100), 0)
     );
-    let own = inside(&[
+    let overrides = inside_sasl(&[
         ("connections.max.reauth.ms", "1000"),
         ("listener.name.inside.plain.connections.max.reauth.ms", "3000"),
         ("listener.name.inside.connections.max.reauth.ms", "2000"),
@@ -80,18 +84,18 @@ fn a_listener_and_a_mechanism_have_keys_of_their_own() {
         ("listener.name.inside.sasl.server.max.receive.size", "9999"),
         ("connection.failed.authentication.delay.ms", "7"),
     ]);
-    assert_eq!(own.mechanisms, [SCRAM, SaslMechanism::Plain]);
-    let sessions: Vec<_> = own
-        .sessions
+    assert_eq!(overrides.mechanisms, [SCRAM, SaslMechanism::Plain]);
+    let sessions: Vec<_> = overrides
+        .session_lifetimes
         .iter()
         .map(|(mechanism, time)| (*mechanism, time.as_secs()))
         .collect();
     assert_eq!(sessions, [(SaslMechanism::Plain, 3), (SCRAM, 2)]);
     assert_eq!(
-        (own.token_bytes_max, own.failure_delay),
+        (overrides.receive_bytes_max, overrides.failure_delay),
         (9999, Duration::from_millis(7))
     );
-    assert_eq!(own.prefix, "listener.name.inside.");
+    assert_eq!(overrides.prefix, "listener.name.inside.");
 }
 
 #[test]
@@ -113,8 +117,8 @@ fn variables_of_the_environment_give_them_too() {
         ),
     ]);
     let node = NodeConfig::resolve(Some(file), &env, &[]).unwrap();
-    let login = BrokerSettings::from_config(&node).unwrap().login_to_brokers;
-    assert_eq!(login.unwrap().mechanism, SCRAM);
+    let sasl_client = BrokerSettings::from_config(&node).unwrap().inter_broker_sasl;
+    assert_eq!(sasl_client.unwrap().mechanism, SCRAM);
 }
 
 #[test]
@@ -156,7 +160,7 @@ fn what_is_missing_or_wrong_is_named_with_what_to_do() {
 #[test]
 fn a_wrong_jaas_line_is_refused_by_its_key_and_not_shown() {
     const MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
-    for (text, told) in [
+    for (text, properties) in [
         (
             "",
             "missing; such as: org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME=",
@@ -180,7 +184,7 @@ fn a_wrong_jaas_line_is_refused_by_its_key_and_not_shown() {
         ),
     ] {
         let lines = lines(&[(PLAIN, text)]);
-        let expected = format!("{PLAIN}: {told}");
+        let expected = format!("{PLAIN}: {properties}");
         assert!(lines[0].starts_with(&expected), "{lines:?}");
         assert!(!lines.concat().to_lowercase().contains("geheim"), "{lines:?}");
     }
@@ -189,14 +193,14 @@ fn a_wrong_jaas_line_is_refused_by_its_key_and_not_shown() {
 #[test]
 fn a_jaas_line_without_listener_and_mechanism_does_nothing_as_in_kafka() {
     for key in ["sasl.jaas.config", "listener.name.inside.sasl.jaas.config"] {
-        let node = broker(&[BASE[0], (key, OF_PLAIN)]).unwrap();
+        let node = broker(&[BASE[0], (key, PLAIN_JAAS)]).unwrap();
         let warnings: Vec<_> = node
             .warnings()
             .iter()
             .map(|warning| warning.key.as_str())
             .collect();
         assert_eq!(warnings, [key]);
-        assert!(lines(&[(key, OF_PLAIN), (PLAIN, "")])[0].starts_with(PLAIN));
+        assert!(lines(&[(key, PLAIN_JAAS), (PLAIN, "")])[0].starts_with(PLAIN));
     }
 }
 
@@ -205,48 +209,48 @@ fn brokers_log_in_as_the_listener_between_them_allows() {
     let scram = "listener.name.inside.scram-sha-512.sasl.jaas.config";
     let jaas =
         "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"a\" password=\"b\";";
-    let by_scram = [
+    let with_scram = [
         ("sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-512"),
         (scram, jaas),
     ];
     assert_eq!(
-        lines(&by_scram),
+        lines(&with_scram),
         [
             "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512: conflict; one of listener.name.inside.sasl.enabled.mechanisms, or \
           no node could log in"
         ]
     );
-    let token = [by_scram[0], (scram, &jaas.replace(';', " tokenauth=true;"))];
+    let token = [with_scram[0], (scram, &jaas.replace(';', " tokenauth=true;"))];
     assert!(lines(&token)[0].contains("delegation tokens, which are not given"));
 }
 
 #[test]
 fn nodes_log_in_at_controllers_as_these_listen() {
     const KEY: &str = "listener.name.controller.plain.sasl.jaas.config";
-    let given = [
+    let provided = [
         ("controller.listener.names", "CONTROLLER"),
         ("sasl.mechanism.controller.protocol", "PLAIN"),
-        (KEY, OF_PLAIN),
+        (KEY, PLAIN_JAAS),
     ];
-    let login = settings(&given).unwrap().login_to_controllers.unwrap();
-    assert_eq!(login.mechanism, SaslMechanism::Plain);
-    assert!(lines(&given[..2])[0].starts_with(KEY));
+    let sasl_client = settings(&provided).unwrap().controller_sasl.unwrap();
+    assert_eq!(sasl_client.mechanism, SaslMechanism::Plain);
+    assert!(lines(&provided[..2])[0].starts_with(KEY));
 
-    let mut of_controller = given[1..].to_vec();
-    of_controller.extend([
+    let mut controller_config = provided[1..].to_vec();
+    controller_config.extend([
         ("listener.security.protocol.map", "CONTROLLER:SASL_SSL"),
         ("sasl.enabled.mechanisms", "PLAIN"),
         ("ssl.keystore.location", "/k"),
         ("ssl.client.auth", "required"),
     ]);
-    let settings = ControllerSettings::from_config(&controller(&of_controller).unwrap()).unwrap();
-    assert_eq!(settings.login_to_controllers, Some(login));
+    let settings = ControllerSettings::from_config(&controller(&controller_config).unwrap()).unwrap();
+    assert_eq!(settings.controller_sasl, Some(sasl_client));
     let listener = &settings.listeners[0];
     assert_eq!(listener.sasl.as_ref().unwrap().plain_users.len(), 2);
     // A certificate says nothing about who logs in.
     assert_eq!(listener.tls.as_ref().unwrap().client_auth, ClientAuth::None);
-    of_controller.push(("listener.name.controller.ssl.client.auth", "required"));
-    let settings = ControllerSettings::from_config(&controller(&of_controller).unwrap()).unwrap();
+    controller_config.push(("listener.name.controller.ssl.client.auth", "required"));
+    let settings = ControllerSettings::from_config(&controller(&controller_config).unwrap()).unwrap();
     assert_eq!(
         settings.listeners[0].tls.as_ref().unwrap().client_auth,
         ClientAuth::Required
@@ -255,16 +259,16 @@ fn nodes_log_in_at_controllers_as_these_listen() {
 
 #[test]
 fn who_only_dials_controllers_needs_no_certificate() {
-    let given = [
+    let provided = [
         (
             "listener.security.protocol.map",
             "INSIDE:PLAINTEXT,TOKENS:PLAINTEXT,CONTROLLER:SASL_SSL",
         ),
         ("controller.listener.names", "CONTROLLER"),
         ("sasl.mechanism.controller.protocol", "PLAIN"),
-        ("listener.name.controller.plain.sasl.jaas.config", OF_PLAIN),
+        ("listener.name.controller.plain.sasl.jaas.config", PLAIN_JAAS),
     ];
-    let tls = settings(&given).unwrap().tls_to_controllers.unwrap();
+    let tls = settings(&provided).unwrap().controller_tls.unwrap();
     assert_eq!(tls.key_store, None);
 }
 
@@ -285,9 +289,9 @@ const TOKENS: [(&str, &str); 5] = [
     ),
 ];
 
-fn with_tokens(extra: &[(&str, &str)]) -> Result<SaslSettings, Vec<String>> {
-    let given: Vec<_> = TOKENS.iter().chain(extra).copied().collect();
-    match settings(&given) {
+fn with_tokens(extra: &[(&str, &str)]) -> Result<SaslServerSettings, Vec<String>> {
+    let provided: Vec<_> = TOKENS.iter().chain(extra).copied().collect();
+    match settings(&provided) {
         Ok(settings) => Ok(settings.listeners[1].sasl.clone().unwrap()),
         Err(errors) => Err(errors.iter().map(ToString::to_string).collect()),
     }
@@ -295,27 +299,30 @@ fn with_tokens(extra: &[(&str, &str)]) -> Result<SaslSettings, Vec<String>> {
 
 #[test]
 fn tokens_are_checked_as_told() {
-    let usual = with_tokens(&[]).unwrap().tokens.unwrap();
-    assert_eq!(usual.keys_url, "https://id.example/keys");
-    assert!(usual.tls.is_some_and(|tls| tls.checks_host_name));
+    let defaults = with_tokens(&[]).unwrap().oauth.unwrap();
+    assert_eq!(defaults.jwks_url, "https://id.example/keys");
+    assert!(defaults.tls.is_some_and(|tls| tls.verify_hostname));
     assert_eq!(
-        (usual.audiences, usual.issuer),
+        (defaults.audiences, defaults.issuer),
         (
             vec!["shop".to_owned(), "mill".to_owned()],
             Some("https://id.example".to_owned())
         )
     );
     assert_eq!(
-        (usual.scope_claim.as_str(), usual.subject_claim.as_str()),
+        (defaults.scope_claim.as_str(), defaults.subject_claim.as_str()),
         ("scope", "sub")
     );
-    assert_eq!((usual.clock_skew.as_secs(), usual.refresh.as_secs()), (30, 3600));
     assert_eq!(
-        usual.retry_backoff,
+        (defaults.clock_skew.as_secs(), defaults.refresh.as_secs()),
+        (30, 3600)
+    );
+    assert_eq!(
+        defaults.retry_backoff,
         (Duration::from_millis(100), Duration::from_secs(10))
     );
 
-    let told = with_tokens(&[
+    let properties = with_tokens(&[
         ("sasl.oauthbearer.jwks.endpoint.url", "file:///etc/keys.json"),
         ("sasl.oauthbearer.scope", "read write"),
         ("sasl.oauthbearer.scope.claim.name", "scp"),
@@ -328,26 +335,29 @@ fn tokens_are_checked_as_told() {
             "listener.name.tokens.oauthbearer.sasl.server.callback.handler.class",
             "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
         ),
-        ("listener.name.tokens.oauthbearer.sasl.jaas.config", OF_TOKENS),
+        ("listener.name.tokens.oauthbearer.sasl.jaas.config", OAUTH_JAAS),
     ]);
-    let told = told.unwrap().tokens.unwrap();
+    let properties = properties.unwrap().oauth.unwrap();
     assert_eq!(
-        (told.keys_url.as_str(), told.tls),
+        (properties.jwks_url.as_str(), properties.tls),
         ("file:///etc/keys.json", None)
     );
-    assert_eq!(told.scopes, ["read", "write"]);
+    assert_eq!(properties.scopes, ["read", "write"]);
     assert_eq!(
-        (told.scope_claim.as_str(), told.subject_claim.as_str()),
+        (properties.scope_claim.as_str(), properties.subject_claim.as_str()),
         ("scp", "user")
     );
-    assert_eq!((told.clock_skew.as_secs(), told.refresh.as_secs()), (5, 1));
     assert_eq!(
-        told.retry_backoff,
+        (properties.clock_skew.as_secs(), properties.refresh.as_secs()),
+        (5, 1)
+    );
+    assert_eq!(
+        properties.retry_backoff,
         (Duration::from_millis(20), Duration::from_millis(30))
     );
 }
 
-const OF_TOKENS: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;";
+const OAUTH_JAAS: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;";
 
 #[test]
 fn tokens_for_anybody_or_by_anybody_or_unsigned_need_a_word() {
@@ -368,7 +378,7 @@ fn tokens_for_anybody_or_by_anybody_or_unsigned_need_a_word() {
         ("sasl.oauthbearer.allow.unverified.audience", "true"),
         ("sasl.oauthbearer.allow.unverified.issuer", "true"),
     ]);
-    let tokens = allowed.unwrap().tokens.unwrap();
+    let tokens = allowed.unwrap().oauth.unwrap();
     assert_eq!((tokens.audiences.len(), tokens.issuer), (0, None));
 
     let url = "sasl.oauthbearer.jwks.endpoint.url";
@@ -388,17 +398,17 @@ fn classes_are_only_those_of_kafka() {
         "sasl.oauthbearer.jwt.retriever.class",
         "sasl.oauthbearer.jwt.validator.class",
     ] {
-        let refused = lines(&[(key, "com.example.Own")]);
+        let reject = lines(&[(key, "com.example.Own")]);
         assert!(
-            refused[0].starts_with(&format!("{key}: refused; classes of others cannot run here")),
-            "{refused:?}"
+            reject[0].starts_with(&format!("{key}: refused; classes of others cannot run here")),
+            "{reject:?}"
         );
     }
     let unsecured = "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
-    let refused = lines(&[("sasl.server.callback.handler.class", unsecured)]);
+    let reject = lines(&[("sasl.server.callback.handler.class", unsecured)]);
     assert!(
-        refused[0].contains("tokens without a signature are refused"),
-        "{refused:?}"
+        reject[0].contains("tokens without a signature are refused"),
+        "{reject:?}"
     );
 }
 
@@ -425,48 +435,53 @@ fn what_is_not_given_is_refused_with_the_reason() {
             "keys about logins are given as",
         ),
     ] {
-        let refused = lines(&[(key, "geheim")]);
+        let reject = lines(&[(key, "geheim")]);
         assert!(
-            refused[0].starts_with(key) && refused[0].contains(reason),
-            "{refused:?}"
+            reject[0].starts_with(key) && reject[0].contains(reason),
+            "{reject:?}"
         );
     }
 }
 
 fn client(text: &str) -> Result<ClientSettings, Vec<String>> {
-    ClientSettings::read(text).map_err(|errors| errors.iter().map(ToString::to_string).collect())
+    ClientSettings::parse(text).map_err(|errors| errors.iter().map(ToString::to_string).collect())
 }
 
 #[test]
 fn a_client_logs_in_as_its_file_says() {
     let settings = client(&format!(
-        "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config={OF_PLAIN}\n"
+        "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config={PLAIN_JAAS}\n"
     ))
     .unwrap();
     assert!(settings.tls.is_some());
-    assert!(matches!(settings.login.unwrap().with, LoginWith::Password { user, .. } if user == "node"));
+    assert!(
+        matches!(settings.sasl.unwrap().credentials, SaslCredentials::Password { user, .. } if user == "node")
+    );
 
     let text = format!(
         "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://id.example/token\n\
          sasl.jaas.config={}\n",
-        OF_TOKENS.replace(
+        OAUTH_JAAS.replace(
             ';',
             " clientId=\"me\" clientSecret=\"geheim\" scope=\"read\" ssl.truststore.location=\"/ca.p12\";"
         )
     );
-    let LoginWith::Token(source) = client(&text).unwrap().login.unwrap().with else {
+    let SaslCredentials::Token(source) = client(&text).unwrap().sasl.unwrap().credentials else {
         panic!("{text}")
     };
-    assert_eq!(source.client, Some(("me".to_owned(), Secret::new("geheim"))));
+    assert_eq!(
+        source.client_credentials,
+        Some(("me".to_owned(), Secret::new("geheim")))
+    );
     assert_eq!(source.scope.as_deref(), Some("read"));
     assert!(source.tls.unwrap().trust_store.is_some());
     let by_keys = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=http://127.0.0.1/\n\
                    sasl.oauthbearer.client.credentials.client.id=me\nsasl.oauthbearer.client.credentials.client.secret=geheim\n";
-    let LoginWith::Token(source) = client(by_keys).unwrap().login.unwrap().with else {
+    let SaslCredentials::Token(source) = client(by_keys).unwrap().sasl.unwrap().credentials else {
         panic!("{by_keys}")
     };
     assert_eq!(
-        (source.client, source.tls),
+        (source.client_credentials, source.tls),
         (Some(("me".to_owned(), Secret::new("geheim"))), None)
     );
 }
@@ -474,7 +489,7 @@ fn a_client_logs_in_as_its_file_says() {
 #[test]
 fn what_a_client_lacks_is_named() {
     let sasl = "security.protocol=SASL_PLAINTEXT\n";
-    for (text, told) in [
+    for (text, properties) in [
         ("", "sasl.mechanism: missing; give one of PLAIN"),
         (
             "sasl.mechanism=GSSAPI",
@@ -497,7 +512,7 @@ fn what_a_client_lacks_is_named() {
             "sasl.oauthbearer.client.credentials.client.id: missing;",
         ),
     ] {
-        let refused = client(&format!("{sasl}{text}")).unwrap_err();
-        assert!(refused[0].starts_with(told), "{refused:?}");
+        let reject = client(&format!("{sasl}{text}")).unwrap_err();
+        assert!(reject[0].starts_with(properties), "{reject:?}");
     }
 }

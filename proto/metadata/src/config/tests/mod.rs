@@ -30,8 +30,8 @@ fn controller(extra: &[(&str, &str)]) -> Result<NodeConfig, Vec<ConfigError>> {
     NodeConfig::resolve(Some(file), &[], &pairs(extra))
 }
 
-fn pairs(given: &[(&str, &str)]) -> Vec<(String, String)> {
-    given
+fn pairs(provided: &[(&str, &str)]) -> Vec<(String, String)> {
+    provided
         .iter()
         .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
         .collect()

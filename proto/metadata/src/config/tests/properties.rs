@@ -104,9 +104,9 @@ proptest! {
     }
 
     #[test]
-    fn many_rendered_pairs_read_back_in_order(given in proptest::collection::vec(("[a-z.]{1,8}", "[ -~]{0,12}"), 0..8)) {
-        let text: String = given.iter().map(|(key, value)| render_property(key, value) + "\n").collect();
-        prop_assert_eq!(read(&text), given);
+    fn many_rendered_pairs_read_back_in_order(provided in proptest::collection::vec(("[a-z.]{1,8}", "[ -~]{0,12}"), 0..8)) {
+        let text: String = provided.iter().map(|(key, value)| render_property(key, value) + "\n").collect();
+        prop_assert_eq!(read(&text), provided);
     }
 
     #[test]

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::{broker, pairs};
-use crate::config::{Effective, Layers, Synonym, describe_broker, describe_cluster_default, describe_topic};
+use crate::config::{
+    ConfigDescription, ConfigLayers, Synonym, describe_broker, describe_cluster_default, describe_topic,
+};
 
 const RECORDED: &str = include_str!("described.tsv");
 
@@ -63,11 +65,11 @@ fn recorded(resource: &str) -> BTreeMap<&'static str, String> {
 }
 
 /// A description in the notation of the recording.
-fn row(entry: &Effective) -> String {
+fn row(entry: &ConfigDescription) -> String {
     let text = |value: &Option<String>| value.clone().unwrap_or_else(|| "-".to_owned());
-    let yes = |truth| if truth { "y" } else { "n" };
-    let said = |one: &Synonym| format!("{}={}@{}", one.name, text(&one.value), one.source.code());
-    let synonyms: Vec<String> = entry.synonyms.iter().map(said).collect();
+    let yes = |flag| if flag { "y" } else { "n" };
+    let entries = |one: &Synonym| format!("{}={}@{}", one.name, text(&one.value), one.source.code());
+    let synonyms: Vec<String> = entry.synonyms.iter().map(entries).collect();
     let value_type = entry.value_type.map_or(0, |value_type| value_type.code());
     let (value, source) = (text(&entry.value), entry.source.code());
     let (read_only, sensitive) = (yes(entry.read_only), yes(entry.sensitive));
@@ -78,7 +80,7 @@ fn row(entry: &Effective) -> String {
 }
 
 /// Complaints about keys that are described otherwise than they were recorded, or on one side only.
-fn differences(resource: &str, described: &[Effective], left_out: &[&str]) -> Vec<String> {
+fn differences(resource: &str, described: &[ConfigDescription], left_out: &[&str]) -> Vec<String> {
     let recorded = recorded(resource);
     let described: BTreeMap<&str, String> = described
         .iter()
@@ -105,21 +107,22 @@ fn differences(resource: &str, described: &[Effective], left_out: &[&str]) -> Ve
 #[test]
 fn a_topic_a_broker_and_the_default_of_all_are_described_as_recorded() {
     let node = broker(&FILE).unwrap();
-    let [topic, own, all] = [&TOPIC[..], &BROKER, &CLUSTER].map(|given| pairs(given).into_iter().collect());
-    let (topic, own, all): (
+    let [topic, overrides, all] =
+        [&TOPIC[..], &BROKER, &CLUSTER].map(|provided| pairs(provided).into_iter().collect());
+    let (topic, overrides, all): (
         BTreeMap<String, String>,
         BTreeMap<String, String>,
         BTreeMap<String, String>,
-    ) = (topic, own, all);
+    ) = (topic, overrides, all);
 
-    let of_topic = describe_topic(&Layers {
+    let topic_config = describe_topic(&ConfigLayers {
         topic: &topic,
-        node_dynamic: &own,
+        node_dynamic: &overrides,
         cluster: &all,
         node: &node,
     });
     assert_eq!(
-        differences("topic", &of_topic, &["flush.ms"]),
+        differences("topic", &topic_config, &["flush.ms"]),
         Vec::<String>::new()
     );
 
@@ -148,6 +151,9 @@ fn a_topic_a_broker_and_the_default_of_all_are_described_as_recorded() {
         "controller.quorum.fetch.timeout.ms",
         "queued.max.request.bytes",
     ];
-    let of_broker = describe_broker(&node, &own, &all);
-    assert_eq!(differences("broker", &of_broker, &left_out), Vec::<String>::new());
+    let broker_config = describe_broker(&node, &overrides, &all);
+    assert_eq!(
+        differences("broker", &broker_config, &left_out),
+        Vec::<String>::new()
+    );
 }

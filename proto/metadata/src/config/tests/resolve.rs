@@ -4,8 +4,8 @@ use proptest::prelude::*;
 
 use super::{broker, controller, pairs};
 use crate::config::{
-    BrokerSettings, NodeConfig, NodeId, Origin, Problem, Role, Scope, State, Value, ValueType, Warning,
-    catalogue,
+    BrokerSettings, ConfigErrorKind, ConfigWarning, KeyState, NodeConfig, NodeId, Role, Scope, Value,
+    ValueOrigin, ValueType, catalogue,
 };
 
 #[test]
@@ -21,11 +21,11 @@ fn the_command_line_wins_over_the_environment_and_both_over_the_file() {
     let node = NodeConfig::resolve(Some(file), &env, &sets).unwrap();
 
     assert_eq!(node.integer("num.partitions"), 4);
-    assert_eq!(node.origin("num.partitions"), Some(Origin::CommandLine));
+    assert_eq!(node.origin("num.partitions"), Some(ValueOrigin::CommandLine));
     assert_eq!(node.text("broker.rack").as_deref(), Some("env"));
-    assert_eq!(node.origin("broker.rack"), Some(Origin::Environment));
+    assert_eq!(node.origin("broker.rack"), Some(ValueOrigin::Environment));
     assert_eq!(node.integer("fetch.max.bytes"), 2000);
-    assert_eq!(node.origin("fetch.max.bytes"), Some(Origin::File));
+    assert_eq!(node.origin("fetch.max.bytes"), Some(ValueOrigin::File));
     assert_eq!((node.role(), node.node_id()), (Role::Broker, NodeId(1)));
 }
 
@@ -41,50 +41,50 @@ fn an_error_is_one_line_with_key_value_and_what_is_allowed() {
         (
             "num.partitions",
             "0",
-            Problem::OutOfRange,
+            ConfigErrorKind::OutOfRange,
             "num.partitions=0: not allowed; a whole number of 1 or more",
         ),
         (
             "num.partitions",
             "many",
-            Problem::WrongType,
+            ConfigErrorKind::WrongType,
             "num.partitions=many: wrong type; a whole number of 1 or more",
         ),
         (
             "compression.type",
             "lz5",
-            Problem::OutOfRange,
+            ConfigErrorKind::OutOfRange,
             "compression.type=lz5: not allowed; one of uncompressed, zstd, lz4, snappy, gzip, producer",
         ),
         (
             "num.partition",
             "1",
-            Problem::UnknownKey,
+            ConfigErrorKind::UnknownKey,
             "num.partition=1: unknown key; perhaps num.partitions is meant",
         ),
         (
             "zookeeper.connect",
             "a\nb",
-            Problem::UnknownKey,
+            ConfigErrorKind::UnknownKey,
             "zookeeper.connect=a\\nb: unknown key; neither Kafka nor Millrace knows it; `millrace keys` lists the keys",
         ),
         (
             "config.providers",
             "org.Any",
-            Problem::Protection,
+            ConfigErrorKind::Unsupported,
             "config.providers=org.Any: refused; it promises something that Millrace does not give yet; \
              only empty is allowed",
         ),
         (
             "auto.create.topics.enable",
             "yes",
-            Problem::WrongType,
+            ConfigErrorKind::WrongType,
             "auto.create.topics.enable=yes: wrong type; true or false",
         ),
         (
             "log.cleaner.min.cleanable.ratio",
             "1.01",
-            Problem::OutOfRange,
+            ConfigErrorKind::OutOfRange,
             "log.cleaner.min.cleanable.ratio=1.01: not allowed; a number from 0.0 to 1.0",
         ),
     ];
@@ -97,20 +97,20 @@ fn keys_that_are_at_odds_are_refused_by_the_one_to_mend() {
         (
             "process.roles",
             "broker,controller",
-            Problem::Conflict,
+            ConfigErrorKind::Conflict,
             "process.roles=broker,controller: conflict; one role: broker and controller are separate programs and \
              run as separate processes",
         ),
         (
             "process.roles",
             "conductor",
-            Problem::OutOfRange,
+            ConfigErrorKind::OutOfRange,
             "process.roles=conductor: not allowed; broker or controller",
         ),
         (
             "broker.id",
             "8",
-            Problem::Conflict,
+            ConfigErrorKind::Conflict,
             "broker.id=8: conflict; the same number as node.id, or nothing",
         ),
     ];
@@ -118,11 +118,11 @@ fn keys_that_are_at_odds_are_refused_by_the_one_to_mend() {
 }
 
 /// Each key with its value is one error of this kind and this line.
-fn expect_lines(cases: &[(&str, &str, Problem, &str)]) {
+fn expect_lines(cases: &[(&str, &str, ConfigErrorKind, &str)]) {
     for &(key, value, problem, line) in cases {
         let errors = broker(&[(key, value)]).unwrap_err();
         assert_eq!(errors.len(), 1, "{key}={value}: {errors:?}");
-        assert_eq!(errors[0].problem, problem, "{key}={value}");
+        assert_eq!(errors[0].kind, problem, "{key}={value}");
         assert_eq!(errors[0].to_string(), line);
     }
 }
@@ -144,7 +144,7 @@ fn who_the_node_is_must_be_said() {
 fn a_wrong_node_id_is_not_also_missing() {
     let errors = NodeConfig::resolve(Some("process.roles=broker\nnode.id=-3\n"), &[], &[]).unwrap_err();
     assert_eq!(errors.len(), 1, "{errors:?}");
-    assert_eq!(errors[0].problem, Problem::OutOfRange);
+    assert_eq!(errors[0].kind, ConfigErrorKind::OutOfRange);
 }
 
 #[test]
@@ -158,8 +158,8 @@ fn a_variable_that_names_no_key_is_an_error() {
     let env = pairs(&[("MILLRACE_CONF_NODE_IDD", "1")]);
     let errors = NodeConfig::resolve(Some("process.roles=broker\nnode.id=1\n"), &env, &[]).unwrap_err();
     assert_eq!(
-        (errors[0].key.as_str(), errors[0].problem),
-        ("MILLRACE_CONF_NODE_IDD", Problem::UnknownKey)
+        (errors[0].key.as_str(), errors[0].kind),
+        ("MILLRACE_CONF_NODE_IDD", ConfigErrorKind::UnknownKey)
     );
 }
 
@@ -192,7 +192,7 @@ fn another_value(key: &crate::config::Key) -> String {
             "LogAppendTime",
         ],
     };
-    let fits = |text: &&&str| key.read(text).is_ok_and(|value| value != key.default_value());
+    let fits = |text: &&&str| key.parse(text).is_ok_and(|value| value != key.default_value());
     let found = candidates
         .iter()
         .find(fits)
@@ -204,13 +204,13 @@ fn another_value(key: &crate::config::Key) -> String {
 fn every_key_without_effect_is_taken_with_one_warning() {
     for key in catalogue()
         .keys(Scope::Node)
-        .filter(|key| key.state == State::WithoutEffect)
+        .filter(|key| key.state == KeyState::Ignored)
     {
         let node = broker(&[(key.name, &another_value(key))]).unwrap();
         assert_eq!(
             node.warnings(),
-            [Warning {
-                slip: None,
+            [ConfigWarning {
+                hint: None,
                 key: key.name.to_owned()
             }]
         );
@@ -223,16 +223,16 @@ fn every_key_without_effect_is_taken_with_one_warning() {
 fn every_protection_is_refused_but_at_the_value_that_promises_nothing() {
     for key in catalogue()
         .keys(Scope::Node)
-        .filter(|key| key.state == State::Protection)
+        .filter(|key| key.state == KeyState::Rejected)
     {
         let errors = broker(&[(key.name, &another_value(key))]).unwrap_err();
         assert_eq!(
-            (errors.len(), errors[0].problem),
-            (1, Problem::Protection),
+            (errors.len(), errors[0].kind),
+            (1, ConfigErrorKind::Unsupported),
             "{errors:?}"
         );
-        if let Some(harmless) = key.harmless {
-            let node = broker(&[(key.name, harmless)]).unwrap();
+        if let Some(safe_value) = key.safe_value {
+            let node = broker(&[(key.name, safe_value)]).unwrap();
             assert_eq!(node.warnings(), [], "{}", key.name);
         }
     }
@@ -259,7 +259,7 @@ fn a_secret_is_not_shown_under_a_misspelt_name_either() {
         "MILLRACE_CONF_SSL_KEY_PASWORD",
     ] {
         let errors = broker(&[(name, "hunter2")]).unwrap_err();
-        assert_eq!(errors[0].problem, Problem::UnknownKey);
+        assert_eq!(errors[0].kind, ConfigErrorKind::UnknownKey);
         assert_eq!(errors[0].value, None, "{name}");
     }
     let plain = broker(&[("log.retention.hour", "24")]).unwrap_err();
@@ -271,23 +271,23 @@ fn keys_of_one_listener_are_warned_about_or_refused_like_the_key_itself() {
     let node = broker(&[("listener.name.plaintext.max.connections", "3")]).unwrap();
     assert_eq!(
         node.warnings(),
-        [Warning {
-            slip: None,
+        [ConfigWarning {
+            hint: None,
             key: "listener.name.plaintext.max.connections".to_owned()
         }]
     );
-    for protected in [
+    for tls_enabled in [
         "listener.name.x.ssl.engine.factory.class",
         "listener.name.x.sasl.kerberos.service.name",
     ] {
         assert_eq!(
-            broker(&[(protected, "v")]).unwrap_err()[0].problem,
-            Problem::Protection
+            broker(&[(tls_enabled, "v")]).unwrap_err()[0].kind,
+            ConfigErrorKind::Unsupported
         );
     }
     assert_eq!(
-        broker(&[("listener.name.x.nonsense", "v")]).unwrap_err()[0].problem,
-        Problem::UnknownKey
+        broker(&[("listener.name.x.nonsense", "v")]).unwrap_err()[0].kind,
+        ConfigErrorKind::UnknownKey
     );
 }
 
@@ -300,7 +300,7 @@ fn numbers_truths_and_lists_are_read_as_kafka_reads_them() {
     ])
     .unwrap();
     assert_eq!(node.integer("num.partitions"), 7);
-    assert!(!node.truth("auto.create.topics.enable"));
+    assert!(!node.boolean("auto.create.topics.enable"));
     assert_eq!(node.list("log.cleanup.policy"), ["delete", "compact"]);
 }
 
@@ -323,10 +323,10 @@ fn a_typical_file_of_kafka_serves_a_broker() {
 
 #[test]
 fn a_bare_node_has_every_default() {
-    let node = NodeConfig::bare(Role::Controller, NodeId(3));
+    let node = NodeConfig::with_defaults(Role::Controller, NodeId(3));
     assert_eq!(node.integer("broker.session.timeout.ms"), 9000);
-    assert_eq!(node.value("log.retention.ms"), Value::Absent);
-    assert_eq!(node.given().count(), 0);
+    assert_eq!(node.value("log.retention.ms"), Value::Null);
+    assert_eq!(node.provided().count(), 0);
 }
 
 #[test]
@@ -347,11 +347,11 @@ proptest! {
         value in "[-+0-9a-zA-Z.,:/@\\[\\]*_ ]{0,24}",
     ) {
         let keys: Vec<&str> = catalogue().keys(Scope::Node).map(|key| key.name).collect();
-        let given = [(*index.get(&keys), value.as_str())];
-        if let Ok(node) = broker(&given) {
+        let provided = [(*index.get(&keys), value.as_str())];
+        if let Ok(node) = broker(&provided) {
             let _ = BrokerSettings::from_config(&node);
         }
-        if let Ok(node) = controller(&given) {
+        if let Ok(node) = controller(&provided) {
             let _ = crate::config::ControllerSettings::from_config(&node);
         }
     }

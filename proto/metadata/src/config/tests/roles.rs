@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use super::{broker, controller};
 use crate::config::{
-    Actors, BrokerSettings, ControllerSettings, Key, Problem, Scope, State, Value, catalogue,
+    BrokerSettings, ConfigErrorKind, ControllerSettings, Key, KeyState, NodeRoles, Scope, Value, catalogue,
 };
 
-type Given<'a> = &'a [(&'a str, &'a str)];
+type Overrides<'a> = &'a [(&'a str, &'a str)];
 
 const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
@@ -24,7 +24,7 @@ fn a_broker_has_the_defaults_of_kafka() {
     );
     assert_eq!(settings.replica_lag_max, ms(30_000));
     assert_eq!(settings.limits.request_bytes_max, 104_857_600);
-    assert_eq!(settings.limits.idle, Some(ms(600_000)));
+    assert_eq!(settings.limits.idle_timeout, Some(ms(600_000)));
     assert_eq!(settings.topics.partitions, 1);
     assert_eq!(settings.topics.replication_factor, 1);
     assert_eq!(settings.log_dirs, [PathBuf::from("/tmp/kafka-logs")]);
@@ -52,12 +52,15 @@ fn log_dirs_win_over_log_dir_and_the_metadata_has_its_own() {
 #[test]
 fn a_negative_idle_time_is_never() {
     let node = broker(&[("connections.max.idle.ms", "-1")]).unwrap();
-    assert_eq!(BrokerSettings::from_config(&node).unwrap().limits.idle, None);
+    assert_eq!(
+        BrokerSettings::from_config(&node).unwrap().limits.idle_timeout,
+        None
+    );
 }
 
 #[test]
 fn election_timeouts_are_ours_unless_they_are_given() {
-    let cases: &[(Given<'_>, u64, u64)] = &[
+    let cases: &[(Overrides<'_>, u64, u64)] = &[
         (&[], 150, 300),
         (&[("controller.quorum.election.timeout.ms", "1000")], 1000, 2000),
         (&[("controller.quorum.election.timeout.ms", "120")], 120, 300),
@@ -72,22 +75,22 @@ fn election_timeouts_are_ours_unless_they_are_given() {
             900,
         ),
     ];
-    for (given, shortest, longest) in cases {
-        let election = ControllerSettings::from_config(&controller(given).unwrap())
+    for (provided, shortest, longest) in cases {
+        let election = ControllerSettings::from_config(&controller(provided).unwrap())
             .unwrap()
             .election;
         assert_eq!(
-            (election.shortest, election.longest),
+            (election.min, election.max),
             (ms(*shortest), ms(*longest)),
-            "{given:?}"
+            "{provided:?}"
         );
     }
-    let upside_down = [
+    let inverted = [
         ("controller.quorum.election.timeout.ms", "900"),
         ("controller.quorum.fetch.timeout.ms", "900"),
     ];
-    let errors = ControllerSettings::from_config(&controller(&upside_down).unwrap()).unwrap_err();
-    assert_eq!(errors[0].problem, Problem::Conflict);
+    let errors = ControllerSettings::from_config(&controller(&inverted).unwrap()).unwrap_err();
+    assert_eq!(errors[0].kind, ConfigErrorKind::Conflict);
 }
 
 #[test]
@@ -120,9 +123,9 @@ fn a_file_for_the_other_program_is_refused() {
 }
 
 /// Other values that a key might be given.
-fn others(key: &Key) -> Vec<String> {
+fn other_values(key: &Key) -> Vec<String> {
     match key.default_value() {
-        Value::Boolean(truth) => vec![(!truth).to_string()],
+        Value::Boolean(flag) => vec![(!flag).to_string()],
         value => match value.integer() {
             Some(number) => [number / 2, number.saturating_mul(2), number.saturating_add(1), 7]
                 .map(|other| other.to_string())
@@ -137,30 +140,31 @@ fn others(key: &Key) -> Vec<String> {
 }
 
 /// Whether one of the values changes what a node does.
-fn changes<S: PartialEq>(key: &Key, read: impl Fn(Given<'_>) -> Option<S>) -> bool {
-    let usual = read(&[]);
-    assert!(usual.is_some(), "a node that is told nothing else starts");
-    let values = others(key);
-    let mut told = values
+fn changes<S: PartialEq>(key: &Key, read: impl Fn(Overrides<'_>) -> Option<S>) -> bool {
+    let defaults = read(&[]);
+    assert!(defaults.is_some(), "a node that is told nothing else starts");
+    let values = other_values(key);
+    let mut properties = values
         .iter()
         .filter_map(|value| read(&[(key.name, value.as_str())]));
-    told.any(|settings| Some(settings) != usual)
+    properties.any(|settings| Some(settings) != defaults)
 }
 
 #[test]
 fn the_role_of_a_key_names_every_node_that_acts_on_it() {
-    let of_broker = |given: Given<'_>| BrokerSettings::from_config(&broker(given).ok()?).ok();
-    let of_controller = |given: Given<'_>| ControllerSettings::from_config(&controller(given).ok()?).ok();
-    let served = |key: &&Key| key.state == State::Served;
+    let broker_config = |provided: Overrides<'_>| BrokerSettings::from_config(&broker(provided).ok()?).ok();
+    let controller_config =
+        |provided: Overrides<'_>| ControllerSettings::from_config(&controller(provided).ok()?).ok();
+    let served = |key: &&Key| key.state == KeyState::Supported;
     let (mut brokers, mut controllers) = (0, 0);
     for key in catalogue().keys(Scope::Node).filter(served) {
-        let actors = key.actors.unwrap_or_else(|| panic!("{}: no role", key.name));
-        if changes(key, of_broker) {
-            assert_ne!(actors, Actors::Controllers, "{}: a broker acts on it", key.name);
+        let roles = key.roles.unwrap_or_else(|| panic!("{}: no role", key.name));
+        if changes(key, broker_config) {
+            assert_ne!(roles, NodeRoles::Controllers, "{}: a broker acts on it", key.name);
             brokers += 1;
         }
-        if changes(key, of_controller) {
-            assert_ne!(actors, Actors::Brokers, "{}: a controller acts on it", key.name);
+        if changes(key, controller_config) {
+            assert_ne!(roles, NodeRoles::Brokers, "{}: a controller acts on it", key.name);
             controllers += 1;
         }
     }
@@ -170,8 +174,8 @@ fn the_role_of_a_key_names_every_node_that_acts_on_it() {
 
 #[test]
 fn what_nobody_acts_on_has_no_role() {
-    let idle = |key: &&Key| key.state != State::Served;
+    let idle = |key: &&Key| key.state != KeyState::Supported;
     for key in catalogue().keys(Scope::Node).filter(idle) {
-        assert_eq!(key.actors, None, "{}", key.name);
+        assert_eq!(key.roles, None, "{}", key.name);
     }
 }

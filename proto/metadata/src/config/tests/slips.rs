@@ -1,7 +1,7 @@
 //! What people write and do not mean.
 
 use super::{broker, pairs};
-use crate::config::{ClientSettings, NodeConfig, Problem, Scope, catalogue};
+use crate::config::{ClientSettings, ConfigErrorKind, NodeConfig, Scope, catalogue};
 
 #[test]
 fn every_whole_number_that_is_too_large_is_told_the_largest_that_is_taken() {
@@ -9,8 +9,8 @@ fn every_whole_number_that_is_too_large_is_told_the_largest_that_is_taken() {
         .into_iter()
         .flat_map(|scope| catalogue().keys(scope));
     for key in keys.filter(|key| key.value_type.bounds().is_some()) {
-        let error = key.read("99999999999999999999").unwrap_err();
-        assert_eq!(error.problem, Problem::OutOfRange);
+        let error = key.parse("99999999999999999999").unwrap_err();
+        assert_eq!(error.kind, ConfigErrorKind::OutOfRange);
         let largest = error
             .allowed
             .split(" to ")
@@ -19,9 +19,9 @@ fn every_whole_number_that_is_too_large_is_told_the_largest_that_is_taken() {
             .split(',')
             .next()
             .unwrap();
-        assert!(key.read(largest).is_ok(), "{error}");
+        assert!(key.parse(largest).is_ok(), "{error}");
         assert!(
-            key.read(&(largest.parse::<i128>().unwrap() + 1).to_string())
+            key.parse(&(largest.parse::<i128>().unwrap() + 1).to_string())
                 .is_err(),
             "{error}"
         );
@@ -30,7 +30,7 @@ fn every_whole_number_that_is_too_large_is_told_the_largest_that_is_taken() {
 
 #[test]
 fn a_refusal_names_the_habit_behind_it() {
-    let spelt = ["1,000", "1.000", "1e6", "1GB", "1\u{a0}000", "１２"]
+    let spelled = ["1,000", "1.000", "1e6", "1GB", "1\u{a0}000", "１２"]
         .map(|text| ("log.retention.bytes", text, "digits 0 to 9 only"));
     let others = [
         ("log.cleaner.min.cleanable.ratio", "0,5", "as in 0.5"),
@@ -38,9 +38,9 @@ fn a_refusal_names_the_habit_behind_it() {
         ("compression.type", "\"zstd\"", "quotes"),
         ("process.roles", "“broker”", "quotes"),
     ];
-    for (key, text, words) in spelt.into_iter().chain(others) {
-        let said = broker(&[(key, text)]).unwrap_err()[0].to_string();
-        assert!(said.contains(words), "{said}");
+    for (key, text, words) in spelled.into_iter().chain(others) {
+        let synonyms = broker(&[(key, text)]).unwrap_err()[0].to_string();
+        assert!(synonyms.contains(words), "{synonyms}");
     }
 }
 
@@ -74,7 +74,7 @@ fn an_empty_variable_is_a_value_only_for_the_check_of_host_names() {
 #[test]
 fn a_line_from_a_web_page_protects_a_client() {
     assert!(
-        ClientSettings::read("\u{a0}\u{a0}security.protocol=SSL")
+        ClientSettings::parse("\u{a0}\u{a0}security.protocol=SSL")
             .unwrap()
             .tls
             .is_some()

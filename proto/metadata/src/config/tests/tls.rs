@@ -18,8 +18,8 @@ const BASE: [(&str, &str); 3] = [
 ];
 
 fn settings(extra: &[(&str, &str)]) -> Result<BrokerSettings, Vec<ConfigError>> {
-    let given: Vec<_> = BASE.iter().chain(extra).copied().collect();
-    BrokerSettings::from_config(&broker(&given)?)
+    let provided: Vec<_> = BASE.iter().chain(extra).copied().collect();
+    BrokerSettings::from_config(&broker(&provided)?)
 }
 
 fn tls(extra: &[(&str, &str)], listener: usize) -> TlsSettings {
@@ -27,7 +27,7 @@ fn tls(extra: &[(&str, &str)], listener: usize) -> TlsSettings {
     settings.listeners[listener].tls.clone().unwrap()
 }
 
-fn refused(extra: &[(&str, &str)]) -> Vec<String> {
+fn error_keys(extra: &[(&str, &str)]) -> Vec<String> {
     let errors = settings(extra).unwrap_err();
     errors.iter().map(|error| error.key.clone()).collect()
 }
@@ -35,9 +35,9 @@ fn refused(extra: &[(&str, &str)]) -> Vec<String> {
 #[test]
 fn plain_and_protected_listeners_stand_side_by_side() {
     let settings = settings(&[]).unwrap();
-    let protected: Vec<bool> = settings.listeners.iter().map(|one| one.tls.is_some()).collect();
-    assert_eq!(protected, [false, true, true]);
-    assert_eq!(settings.tls_to_controllers, None);
+    let tls_enabled: Vec<bool> = settings.listeners.iter().map(|one| one.tls.is_some()).collect();
+    assert_eq!(tls_enabled, [false, true, true]);
+    assert_eq!(settings.controller_tls, None);
     let tls = settings.listeners[1].tls.as_ref().unwrap();
     assert_eq!(
         tls.key_store,
@@ -47,7 +47,7 @@ fn plain_and_protected_listeners_stand_side_by_side() {
             password: None
         })
     );
-    assert_eq!((tls.client_auth, tls.checks_host_name), (ClientAuth::None, true));
+    assert_eq!((tls.client_auth, tls.verify_hostname), (ClientAuth::None, true));
     assert_eq!(tls.versions, [TlsVersion::V1_2, TlsVersion::V1_3]);
 }
 
@@ -121,38 +121,38 @@ fn what_cannot_be_meant_is_refused_by_its_key() {
         (&[("super.users", "CN=broker-1")], "super.users"),
     ];
     for (extra, key) in cases {
-        assert_eq!(refused(extra)[0], key, "{extra:?}");
+        assert_eq!(error_keys(extra)[0], key, "{extra:?}");
     }
 }
 
 #[test]
 fn brokers_show_who_they_are_to_each_other_whatever_clients_must() {
-    let between = tls(&[("inter.broker.listener.name", "OUTSIDE")], 2);
-    assert_eq!(between.client_auth, ClientAuth::Requested);
+    let inter_broker = tls(&[("inter.broker.listener.name", "OUTSIDE")], 2);
+    assert_eq!(inter_broker.client_auth, ClientAuth::Requested);
     let by_protocol = settings(&[("security.inter.broker.protocol", "SSL")]).unwrap();
     assert_eq!(by_protocol.inter_broker_listener, "SSL");
 }
 
 #[test]
 fn controllers_want_a_certificate_and_are_dialled_as_they_listen() {
-    let protected = [
+    let tls_enabled = [
         ("listener.security.protocol.map", "CONTROLLER:SSL"),
         ("ssl.keystore.location", "/k"),
         ("super.users", "User:CN=broker-1,O=Shop; User:CN=controller-1"),
     ];
-    let node = controller(&protected).unwrap();
+    let node = controller(&tls_enabled).unwrap();
     let settings = ControllerSettings::from_config(&node).unwrap();
     assert_eq!(
         settings.listeners[0].tls.as_ref().unwrap().client_auth,
         ClientAuth::Required
     );
-    assert!(settings.tls_to_controllers.is_some());
+    assert!(settings.controller_tls.is_some());
     let users: Vec<String> = settings.super_users.iter().map(ToString::to_string).collect();
     assert_eq!(users, ["User:CN=broker-1,O=Shop", "User:CN=controller-1"]);
 
-    let mut to_them = BASE.to_vec();
-    to_them[1].1 = "PLAINTEXT:PLAINTEXT,SSL:SSL,OUTSIDE:SSL,CONTROLLER:SSL";
-    to_them.push(("controller.listener.names", "CONTROLLER"));
-    let settings = BrokerSettings::from_config(&broker(&to_them).unwrap()).unwrap();
-    assert!(settings.tls_to_controllers.is_some());
+    let mut outbound = BASE.to_vec();
+    outbound[1].1 = "PLAINTEXT:PLAINTEXT,SSL:SSL,OUTSIDE:SSL,CONTROLLER:SSL";
+    outbound.push(("controller.listener.names", "CONTROLLER"));
+    let settings = BrokerSettings::from_config(&broker(&outbound).unwrap()).unwrap();
+    assert!(settings.controller_tls.is_some());
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use super::broker;
 use crate::config::{
-    CleanerSettings, CleanupPolicy, Compression, Layers, NodeConfig, NodeId, Role, Scope, State,
+    CleanerSettings, CleanupPolicy, Compression, ConfigLayers, KeyState, NodeConfig, NodeId, Role, Scope,
     TimestampType, TopicConfigRefusal, TopicSettings, catalogue, validate_topic,
 };
 
-fn bare() -> NodeConfig {
-    NodeConfig::bare(Role::Controller, NodeId(1))
+fn default_config() -> NodeConfig {
+    NodeConfig::with_defaults(Role::Controller, NodeId(1))
 }
 
 fn given(pairs: &[(&str, &str)]) -> Vec<(String, Option<String>)> {
@@ -29,7 +29,7 @@ fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
 
 fn settings(topic: &[(&str, &str)], cluster: &[(&str, &str)], node: &NodeConfig) -> TopicSettings {
     let (topic, cluster) = (map(topic), map(cluster));
-    TopicSettings::effective(&Layers {
+    TopicSettings::effective(&ConfigLayers {
         topic: &topic,
         node_dynamic: &(),
         cluster: &cluster,
@@ -56,9 +56,12 @@ fn values_are_taken_and_refused_as_kafka_does() {
         ("follower.replication.throttled.replicas", "0:1,1:2"),
     ];
     for pair in taken {
-        assert!(validate_topic(&given(&[pair]), &bare()).is_ok(), "{pair:?}");
+        assert!(
+            validate_topic(&given(&[pair]), &default_config()).is_ok(),
+            "{pair:?}"
+        );
     }
-    let refused = [
+    let reject = [
         ("retention.ms", ""),
         ("retention.ms", "1h"),
         ("retention.ms", "-2"),
@@ -81,10 +84,10 @@ fn values_are_taken_and_refused_as_kafka_does() {
         ("segment.ms", "0"),
         ("flush.messages", "0"),
     ];
-    for pair in refused {
-        let refusal = validate_topic(&given(&[pair]), &bare()).unwrap_err();
+    for pair in reject {
+        let refusal = validate_topic(&given(&[pair]), &default_config()).unwrap_err();
         assert!(
-            matches!(refusal, TopicConfigRefusal::BadValue(_)),
+            matches!(refusal, TopicConfigRefusal::InvalidValue(_)),
             "{pair:?}: {refusal:?}"
         );
     }
@@ -95,7 +98,7 @@ fn values_are_taken_and_refused_as_kafka_does() {
         "message.timestamp.difference.max.ms",
         "RETENTION.MS",
     ] {
-        let refusal = validate_topic(&given(&[(unknown, "1")]), &bare()).unwrap_err();
+        let refusal = validate_topic(&given(&[(unknown, "1")]), &default_config()).unwrap_err();
         assert_eq!(refusal, TopicConfigRefusal::UnknownKey(unknown.to_owned()));
     }
 }
@@ -106,10 +109,10 @@ fn a_key_without_a_value_refuses_the_topic_before_anything_else() {
         ("nonsense".to_owned(), Some("1".to_owned())),
         ("retention.ms".to_owned(), None),
     ];
-    let refusal = validate_topic(&configs, &bare()).unwrap_err();
+    let refusal = validate_topic(&configs, &default_config()).unwrap_err();
     assert_eq!(
         refusal,
-        TopicConfigRefusal::WithoutValue(vec!["retention.ms".to_owned()])
+        TopicConfigRefusal::MissingValue(vec!["retention.ms".to_owned()])
     );
     assert_eq!(
         refusal.to_string(),
@@ -121,7 +124,7 @@ fn a_key_without_a_value_refuses_the_topic_before_anything_else() {
 fn of_a_key_given_twice_the_last_value_counts_and_stays_as_it_was_written() {
     let taken = validate_topic(
         &given(&[("retention.ms", "x"), ("retention.ms", " 2000 ")]),
-        &bare(),
+        &default_config(),
     )
     .unwrap();
     assert_eq!(taken, map(&[("retention.ms", " 2000 ")]));
@@ -130,33 +133,33 @@ fn of_a_key_given_twice_the_last_value_counts_and_stays_as_it_was_written() {
 #[test]
 fn lags_of_compaction_must_agree_also_with_the_file_of_the_node() {
     let together = given(&[("min.compaction.lag.ms", "100"), ("max.compaction.lag.ms", "10")]);
-    let refusal = validate_topic(&together, &bare()).unwrap_err();
+    let refusal = validate_topic(&together, &default_config()).unwrap_err();
     assert_eq!(
         refusal.to_string(),
         "min.compaction.lag.ms=100: must not be more than max.compaction.lag.ms, which is 10"
     );
     let node = broker(&[("log.cleaner.max.compaction.lag.ms", "50")]).unwrap();
     assert!(validate_topic(&given(&[("min.compaction.lag.ms", "100")]), &node).is_err());
-    let kafka_takes = given(&[("retention.ms", "100"), ("local.retention.ms", "200")]);
-    assert!(validate_topic(&kafka_takes, &bare()).is_ok());
+    let kafka_accepts = given(&[("retention.ms", "100"), ("local.retention.ms", "200")]);
+    assert!(validate_topic(&kafka_accepts, &default_config()).is_ok());
 }
 
 #[test]
 fn every_topic_key_that_protects_is_refused() {
-    let protecting = catalogue()
+    let security_keys = catalogue()
         .keys(Scope::Topic)
-        .filter(|key| key.state == State::Protection);
+        .filter(|key| key.state == KeyState::Rejected);
     assert_eq!(
-        protecting.map(|key| key.name).collect::<Vec<_>>(),
+        security_keys.map(|key| key.name).collect::<Vec<_>>(),
         ["remote.storage.enable"]
     );
-    assert!(validate_topic(&given(&[("remote.storage.enable", "false")]), &bare()).is_ok());
+    assert!(validate_topic(&given(&[("remote.storage.enable", "false")]), &default_config()).is_ok());
 }
 
 #[test]
 fn settings_without_overrides_are_the_defaults() {
-    let settings = settings(&[], &[], &bare());
-    assert_eq!(settings.min_in_sync_replicas, 1);
+    let settings = settings(&[], &[], &default_config());
+    assert_eq!(settings.min_isr, 1);
     assert_eq!(settings.batch_bytes_max, 1_048_588);
     assert_eq!(settings.segment_bytes, 1 << 30);
     assert_eq!(settings.segment_age, Duration::from_hours(168));
@@ -186,7 +189,7 @@ fn the_nearest_level_wins_and_hours_become_milliseconds() {
     let from_file = settings(&[], &[], &node);
     assert_eq!(from_file.retention, Some(Duration::from_hours(2)));
     assert_eq!(from_file.segment_age, Duration::from_hours(1));
-    assert_eq!(from_file.min_in_sync_replicas, 3);
+    assert_eq!(from_file.min_isr, 3);
 
     let from_cluster = settings(
         &[],
@@ -194,7 +197,7 @@ fn the_nearest_level_wins_and_hours_become_milliseconds() {
         &node,
     );
     assert_eq!(from_cluster.retention, Some(Duration::from_secs(5)));
-    assert_eq!(from_cluster.min_in_sync_replicas, 2);
+    assert_eq!(from_cluster.min_isr, 2);
 
     let from_topic = settings(
         &[("retention.ms", "-1"), ("min.insync.replicas", "1")],
@@ -202,7 +205,7 @@ fn the_nearest_level_wins_and_hours_become_milliseconds() {
         &node,
     );
     assert_eq!(from_topic.retention, None);
-    assert_eq!(from_topic.min_in_sync_replicas, 1);
+    assert_eq!(from_topic.min_isr, 1);
 }
 
 #[test]
@@ -217,13 +220,17 @@ fn a_finer_unit_wins_and_a_negative_one_is_no_limit() {
 
 #[test]
 fn a_stored_override_that_nobody_understands_is_passed_over() {
-    let settings = settings(&[("segment.bytes", "x")], &[("log.segment.bytes", "y")], &bare());
+    let settings = settings(
+        &[("segment.bytes", "x")],
+        &[("log.segment.bytes", "y")],
+        &default_config(),
+    );
     assert_eq!(settings.segment_bytes, 1 << 30);
 }
 
 #[test]
 fn a_codec_carries_its_level() {
-    let with = |pairs: &[(&str, &str)]| settings(pairs, &[], &bare()).compression;
+    let with = |pairs: &[(&str, &str)]| settings(pairs, &[], &default_config()).compression;
     assert_eq!(
         with(&[("compression.type", "gzip")]),
         Compression::Gzip { level: None }
@@ -247,7 +254,7 @@ fn a_tiny_segment_is_for_tests_only_and_wins() {
     let tiny = settings(
         &[("internal.segment.bytes", "2000"), ("segment.bytes", "1048576")],
         &[],
-        &bare(),
+        &default_config(),
     );
     assert_eq!(tiny.segment_bytes, 2000);
 }
@@ -262,7 +269,7 @@ fn when_a_log_is_cleaned_is_the_topics_to_say_and_else_the_brokers() {
         ("log.segment.delete.delay.ms", "8"),
     ])
     .unwrap();
-    let told = |it: TopicSettings| {
+    let properties = |it: TopicSettings| {
         let lag_max = it.compaction_lag_max.unwrap();
         let times = [
             it.compaction_lag_min,
@@ -272,15 +279,18 @@ fn when_a_log_is_cleaned_is_the_topics_to_say_and_else_the_brokers() {
         ];
         (it.dirty_ppm_min, times.map(|time| time.as_millis()))
     };
-    assert_eq!(told(settings(&[], &[], &node)), (100, [5, 6, 7, 8]));
-    let own = [
+    assert_eq!(properties(settings(&[], &[], &node)), (100, [5, 6, 7, 8]));
+    let overrides = [
         ("min.cleanable.dirty.ratio", ".25"),
         ("min.compaction.lag.ms", "1"),
         ("max.compaction.lag.ms", "2"),
         ("delete.retention.ms", "3"),
         ("file.delete.delay.ms", "4"),
     ];
-    assert_eq!(told(settings(&own, &[], &node)), (250_000, [1, 2, 3, 4]));
+    assert_eq!(
+        properties(settings(&overrides, &[], &node)),
+        (250_000, [1, 2, 3, 4])
+    );
 }
 
 #[test]
@@ -289,14 +299,14 @@ fn the_threads_of_the_cleaner_share_its_memory_and_a_brokers_own_value_comes_fir
     let by_default = CleanerSettings {
         threads: 2,
         backoff: Duration::from_secs(15),
-        keys_bytes: 64 << 20,
+        dedupe_buffer_bytes: 64 << 20,
         load_percent: 90,
         buffer_bytes: 128 << 10,
         bytes_per_second: None,
     };
     assert_eq!(CleanerSettings::effective(&node, &(), &()), by_default);
 
-    let own = map(&[("log.cleaner.io.max.bytes.per.second", "1.5E6")]);
+    let overrides = map(&[("log.cleaner.io.max.bytes.per.second", "1.5E6")]);
     let for_all = map(&[
         ("log.cleaner.io.max.bytes.per.second", "1"),
         ("log.cleaner.io.buffer.size", "65536"),
@@ -306,5 +316,5 @@ fn the_threads_of_the_cleaner_share_its_memory_and_a_brokers_own_value_comes_fir
         bytes_per_second: Some(1_500_000),
         ..by_default
     };
-    assert_eq!(CleanerSettings::effective(&node, &own, &for_all), changed);
+    assert_eq!(CleanerSettings::effective(&node, &overrides, &for_all), changed);
 }
