@@ -6,7 +6,8 @@
 use std::fmt;
 
 /// What is wrong where there is a [`PropertiesError`].
-pub const UNFINISHED: &str = "\\u needs four hexadecimal digits; a backslash, as in a path, is written twice";
+pub const BAD_UNICODE_ESCAPE: &str =
+    "\\u needs four hexadecimal digits; a backslash, as in a path, is written twice";
 
 /// A `\u` that is not followed by four hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,7 +18,7 @@ pub struct PropertiesError {
 
 impl fmt::Display for PropertiesError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: {UNFINISHED}", self.line)
+        write!(f, "line {}: {BAD_UNICODE_ESCAPE}", self.line)
     }
 }
 

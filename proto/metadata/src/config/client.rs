@@ -14,7 +14,7 @@ use super::sasl::SaslClientSettings;
 use super::tls::{TlsConfigReader, TlsSettings};
 use super::value::{Value, ValueType};
 use crate::record::SecurityProtocol;
-use ids::properties::{UNFINISHED, parse_properties};
+use ids::properties::{BAD_UNICODE_ESCAPE, parse_properties};
 
 const BOOTSTRAP: &str = "bootstrap.servers";
 const PROTOCOL: &str = "security.protocol";
@@ -36,8 +36,14 @@ impl ClientSettings {
     /// # Errors
     /// Everything that is wrong. No value is shown of a key that is not known: it may be a secret.
     pub fn parse(text: &str) -> Result<ClientSettings, Vec<ConfigError>> {
-        let syntax =
-            |line| ConfigError::new(&format!("line {line}"), None, ConfigErrorKind::Syntax, UNFINISHED);
+        let syntax = |line| {
+            ConfigError::new(
+                &format!("line {line}"),
+                None,
+                ConfigErrorKind::Syntax,
+                BAD_UNICODE_ESCAPE,
+            )
+        };
         let pairs = parse_properties(text).map_err(|error| vec![syntax(error.line)])?;
         // Web pages indent with blanks that do not break; a key behind them would be passed over as some other tool's.
         let trimmed = pairs

@@ -9,7 +9,7 @@ use super::error::{ConfigError, ConfigErrorKind, ConfigWarning};
 use super::sasl::{ENABLED_MECHANISMS, JAAS, MAX_REAUTH_MS, SaslMechanism};
 use super::slips::{self, is_env_var_set};
 use super::value::{Value, ValueType};
-use ids::properties::{UNFINISHED, parse_properties};
+use ids::properties::{BAD_UNICODE_ESCAPE, parse_properties};
 
 /// Where a value was given. A later one wins over an earlier one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -113,7 +113,12 @@ impl NodeConfig {
             ),
             Err(error) => {
                 let at = format!("line {}", error.line);
-                errors.push(ConfigError::new(&at, None, ConfigErrorKind::Syntax, UNFINISHED));
+                errors.push(ConfigError::new(
+                    &at,
+                    None,
+                    ConfigErrorKind::Syntax,
+                    BAD_UNICODE_ESCAPE,
+                ));
             }
         }
         for (name, value) in env
