@@ -15,7 +15,7 @@ pub fn read(
     me: ControllerId,
     configured: Option<&str>,
 ) -> Result<MetaProperties, MetaPropertiesError> {
-    let text = host::text_of(bytes).map_err(|error| MetaPropertiesError::Damaged(error.to_string()))?;
+    let text = host::decode_text(bytes).map_err(|error| MetaPropertiesError::Damaged(error.to_string()))?;
     let meta = MetaProperties::parse(&text)?;
     if meta.node_id != me.0 {
         return Err(MetaPropertiesError::Foreign(format!(

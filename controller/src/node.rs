@@ -79,11 +79,15 @@ impl fmt::Display for StartError {
                  itself lets only nodes in, as a service mesh does, set controller.listener.trusted.network=true"
             ),
             Self::Listen(listener, fault) => {
-                write!(f, "listeners={listener}: {}", host::cannot_bind(fault))
+                write!(f, "listeners={listener}: {}", host::describe_bind_error(fault))
             }
             Self::Taken(second) => second.fmt(f),
             Self::ListenForMetrics(listener, fault) => {
-                write!(f, "metrics.listener={listener}: {}", host::cannot_bind(fault))
+                write!(
+                    f,
+                    "metrics.listener={listener}: {}",
+                    host::describe_bind_error(fault)
+                )
             }
             Self::Unfit(unfit) => unfit.fmt(f),
             Self::Unusable(dir, why) => write!(f, "{}: the metadata log {why}", dir.display()),

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::{Disk, Entropy, OpenHow};
+use host::{Disk, Entropy, OpenMode};
 use ids::DirectoryId;
 use metadata::config::{ControllerSettings, format_host_port};
 use parking_lot::Mutex;
@@ -272,7 +272,7 @@ fn addressing(
 }
 
 fn has_content(disk: &dyn Disk, path: &Path) -> io::Result<bool> {
-    Ok(disk.exists(path)? && !disk.open(path, OpenHow::Read)?.is_empty()?)
+    Ok(disk.exists(path)? && !disk.open(path, OpenMode::Read)?.is_empty()?)
 }
 
 /// A new folder for what is damaged.

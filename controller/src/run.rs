@@ -2,28 +2,28 @@
 
 use std::sync::Arc;
 
-use host::{Clock, Ending, OsClock, OsDisk, OsEntropy};
+use host::{Clock, ExitReason, OsClock, OsDisk, OsEntropy};
 use metadata::config::{ConfigError, ControllerSettings, NodeConfig};
 use observe::Signals;
 
 use crate::node::{Machine, Node};
 
 /// Runs a controller until it is asked to stop.
-pub fn run(config: NodeConfig) -> Ending {
+pub fn run(config: NodeConfig) -> ExitReason {
     let lines = |errors: Vec<ConfigError>| errors.iter().map(ToString::to_string).collect();
     let settings = match ControllerSettings::from_config(&config) {
         Ok(settings) => settings,
-        Err(errors) => return Ending::NotBegun(lines(errors)),
+        Err(errors) => return ExitReason::StartupFailed(lines(errors)),
     };
     #[cfg(feature = "mutants")]
-    if let Some(name) = &host::variable("MILLRACE_MUTANT")
+    if let Some(name) = &host::env_var("MILLRACE_MUTANT")
         && !crate::mutants::select(name)
     {
-        return Ending::NotBegun(vec![format!(
+        return ExitReason::StartupFailed(vec![format!(
             "MILLRACE_MUTANT={name}: there is none of that name"
         )]);
     }
-    if let Err(error) = host::take_all_descriptors() {
+    if let Err(error) = host::raise_fd_limit() {
         tracing::warn!(%error, "the limit of open files stays as low as it is");
     }
     for warning in config.warnings() {
@@ -35,11 +35,11 @@ pub fn run(config: NodeConfig) -> Ending {
         .build();
     match runtime {
         Ok(runtime) => runtime.block_on(until_stopped(&settings, Arc::new(config))),
-        Err(fault) => Ending::Failed(format!("no runtime: {fault}")),
+        Err(fault) => ExitReason::Failed(format!("no runtime: {fault}")),
     }
 }
 
-async fn until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig>) -> Ending {
+async fn until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig>) -> ExitReason {
     let clock = Arc::new(OsClock::new());
     let began = clock.now();
     let machine = Machine {
@@ -49,28 +49,28 @@ async fn until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig>) -
     };
     let mut signals = match Signals::take_over() {
         Ok(signals) => signals,
-        Err(error) => return Ending::Failed(format!("no signals: {error}")),
+        Err(error) => return ExitReason::Failed(format!("no signals: {error}")),
     };
     let started = tokio::select! {
         started = Node::start(settings, config, machine) => started,
         // What it did until now is as after a crash, and the next start goes on from there.
-        () = signals.stop() => return Ending::Stopped,
+        () = signals.stop() => return ExitReason::Stopped,
     };
     let mut node = match started {
         Ok(node) => node,
-        Err(error) => return Ending::NotBegun(vec![error.to_string()]),
+        Err(error) => return ExitReason::StartupFailed(vec![error.to_string()]),
     };
     let start_ms = clock.now().since(began).as_millis();
     tracing::info!(id = %settings.node_id, addresses = ?node.addresses(), start_ms, "ready");
     tokio::select! {
         why = node.died() => {
             tracing::error!(why, "cannot go on");
-            return Ending::Failed(why);
+            return ExitReason::Failed(why);
         }
         () = signals.stop() => {}
     }
     tracing::info!("stopping");
     node.stop().await;
     tracing::info!("stopped");
-    Ending::Stopped
+    ExitReason::Stopped
 }

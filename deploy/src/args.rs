@@ -49,7 +49,7 @@ fn lenient(command: clap::Command) -> clap::Command {
     let option = |option: Arg| {
         let takes_values = option.get_action().takes_values();
         let option = option.allow_negative_numbers(takes_values);
-        let is_empty = |name| std::env::var_os(name).is_some() && host::variable(name).is_none();
+        let is_empty = |name| std::env::var_os(name).is_some() && host::env_var(name).is_none();
         match option.get_env().is_some_and(is_empty) {
             true => option.env(None),
             false => option,

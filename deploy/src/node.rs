@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use host::Ending;
+use host::ExitReason;
 use metadata::config::NodeConfig;
 
 /// Arguments of a node.
@@ -25,9 +25,9 @@ fn pair(text: &str) -> Result<(String, String), String> {
 
 impl NodeArgs {
     /// Runs a node with its configuration, and tells why it ended where that is not in order.
-    pub fn carry_out(&self, program: &str, run: impl FnOnce(NodeConfig) -> Ending) -> ExitCode {
-        let ending = self.configuration().map_or_else(Ending::NotBegun, run);
-        let (code, lines) = ending.told(program);
+    pub fn carry_out(&self, program: &str, run: impl FnOnce(NodeConfig) -> ExitReason) -> ExitCode {
+        let ending = self.configuration().map_or_else(ExitReason::StartupFailed, run);
+        let (code, lines) = ending.into_exit_status(program);
         let log = observe::stderr();
         lines
             .iter()
@@ -48,7 +48,7 @@ impl NodeArgs {
             }
             None => None,
         };
-        NodeConfig::resolve(text.as_deref(), &host::environment(), &self.sets)
+        NodeConfig::resolve(text.as_deref(), &host::env_vars(), &self.sets)
             .map_err(|errors| errors.iter().map(ToString::to_string).collect())
     }
 }

@@ -6,7 +6,7 @@
 use std::io::{self, Write};
 use std::path::Path;
 
-use host::{Disk, OpenHow};
+use host::{Disk, OpenMode};
 use wire::batch::{Batch, BatchError, Record, TimestampType};
 use wire::codec::Codec;
 
@@ -57,7 +57,7 @@ pub fn each_batch(
     path: &Path,
     show: &mut dyn FnMut(u64, &Batch) -> io::Result<()>,
 ) -> io::Result<Option<Damage>> {
-    let file = disk.open(path, OpenHow::Read)?;
+    let file = disk.open(path, OpenMode::Read)?;
     let size = file.len()?;
     let mut scanner = Scanner::new(file, path.to_owned(), 0, size, ReadAhead::Much);
     loop {
@@ -87,7 +87,7 @@ pub fn dump_segment(
     out: &mut dyn Write,
 ) -> io::Result<DumpSummary> {
     // Before anything is written: a file that is not there has no heading.
-    disk.open(path, OpenHow::Read)?;
+    disk.open(path, OpenMode::Read)?;
     writeln!(out, "Dumping {}", path.display())?;
     let name = path
         .file_name()
@@ -270,7 +270,7 @@ mod tests {
         let bytes = builder.build();
         let disk = SimDisk::new();
         let path = Path::new("/00000000000000000005.log");
-        let file = disk.open(path, OpenHow::CreateNew).unwrap();
+        let file = disk.open(path, OpenMode::CreateNew).unwrap();
         file.write_at(&bytes, 0).unwrap();
         file.append(b"torn").unwrap();
         let mut text = Vec::new();

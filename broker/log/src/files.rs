@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use host::{Disk, Entropy, File, OpenHow};
+use host::{Disk, Entropy, File, OpenMode};
 
 use crate::errors::LogFault;
 use ids::Offset;
@@ -109,18 +109,18 @@ impl LazyFile {
 
     /// The handle; the file must exist.
     pub(crate) fn get(&self) -> Result<Arc<dyn File>, LogFault> {
-        self.get_as(OpenHow::Write)
+        self.get_as(OpenMode::Write)
     }
 
     /// The handle; the file is created if needed.
     pub(crate) fn get_or_create(&self) -> Result<Arc<dyn File>, LogFault> {
-        self.get_as(OpenHow::CreateOrWrite)
+        self.get_as(OpenMode::CreateOrWrite)
     }
 
     /// A handle that is not kept here, unless there is one: for whoever goes through all files of a log.
     pub(crate) fn peek(&self) -> Result<Arc<dyn File>, LogFault> {
         let open = self.open.lock().expect("nobody panics while opening a file");
-        open.clone().map_or_else(|| self.open_anew(OpenHow::Read), Ok)
+        open.clone().map_or_else(|| self.open_anew(OpenMode::Read), Ok)
     }
 
     /// Its first bytes.
@@ -132,7 +132,7 @@ impl LazyFile {
         Ok(bytes)
     }
 
-    fn get_as(&self, how: OpenHow) -> Result<Arc<dyn File>, LogFault> {
+    fn get_as(&self, how: OpenMode) -> Result<Arc<dyn File>, LogFault> {
         let mut open = self.open.lock().expect("nobody panics while opening a file");
         if let Some(file) = &*open {
             return Ok(file.clone());
@@ -140,7 +140,7 @@ impl LazyFile {
         Ok(open.insert(self.open_anew(how)?).clone())
     }
 
-    fn open_anew(&self, how: OpenHow) -> Result<Arc<dyn File>, LogFault> {
+    fn open_anew(&self, how: OpenMode) -> Result<Arc<dyn File>, LogFault> {
         let file = match self.is_retired.load(Ordering::Relaxed) {
             true => Err(std::io::ErrorKind::NotFound.into()),
             false => self.disk.open(&self.path, how),
@@ -171,7 +171,7 @@ impl LazyFile {
 pub(crate) fn write_whole(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<(), LogFault> {
     let temporary = with_ending(path, ".tmp");
     let write = || {
-        let file = disk.open(&temporary, OpenHow::CreateOrWrite)?;
+        let file = disk.open(&temporary, OpenMode::CreateOrWrite)?;
         file.set_len(0)?;
         file.write_at(bytes, 0)?;
         drop(file);

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use host::{OpenHow, WallMs};
+use host::{OpenMode, WallMs};
 
 use crate::checkpoint;
 use crate::files::{LogHost, PARTITION_METADATA, file_name, parse_file_name, read_text};
@@ -30,7 +30,7 @@ impl Glance {
         let log_end = newest
             .and_then(|(base, sizes)| find_end(&Segment::on_disk(&host.disk, dir, base, sizes)).ok()?);
         let modified = newest.and_then(|(base, _)| {
-            let file = host.disk.open(&dir.join(file_name(base, ".log")), OpenHow::Read);
+            let file = host.disk.open(&dir.join(file_name(base, ".log")), OpenMode::Read);
             file.ok()?.modified().ok()
         });
         let identity = read_text(host, &dir.join(PARTITION_METADATA)).ok().flatten();

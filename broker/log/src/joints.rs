@@ -7,7 +7,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use host::{Disk, OpenHow};
+use host::{Disk, OpenMode};
 
 use crate::errors::LogFault;
 use crate::files::{file_name, remove_if_there};
@@ -20,7 +20,7 @@ pub(crate) const JOINT: &str = ".joint.tmp";
 /// A segment is about to begin at `base`, up to which the one before holds records that are not durable.
 pub(crate) fn note(disk: &dyn Disk, dir: &Path, base: Offset) -> Result<(), LogFault> {
     let path = dir.join(file_name(base, JOINT));
-    disk.open(&path, OpenHow::CreateOrWrite)
+    disk.open(&path, OpenMode::CreateOrWrite)
         .map(drop)
         .map_err(LogFault::io("create", &path))
 }

@@ -4,7 +4,7 @@ mod support;
 
 use std::path::Path;
 
-use host::{Disk, OpenHow, OsDisk, SimDisk};
+use host::{Disk, OpenMode, OsDisk, SimDisk};
 use ids::Offset;
 use partition_log::{
     CleanShutdown, DirOwner, Log, LogConfig, LogDir, LogDirError, LogHost, Opening, TopicPartition,
@@ -74,7 +74,7 @@ fn a_directory_of_another_cluster_or_node_is_refused_and_not_touched() {
         disk.read_file(Path::new("/logs/meta.properties"), 1_000).unwrap(),
         before
     );
-    disk.open(Path::new("/logs/meta.properties"), OpenHow::Write)
+    disk.open(Path::new("/logs/meta.properties"), OpenMode::Write)
         .unwrap()
         .set_len(3)
         .unwrap();
@@ -190,7 +190,7 @@ fn a_directory_without_an_id_gets_one_and_keeps_it() {
     disk.create_dir_all(Path::new("/logs")).unwrap();
     let path = Path::new("/logs/meta.properties");
     let before = b"#\n#Tue Mar 05 10:11:12 UTC 2024\nversion=1\ncluster.id=abc\nnode.id=1\n";
-    disk.open(path, OpenHow::CreateNew)
+    disk.open(path, OpenMode::CreateNew)
         .unwrap()
         .write_at(before, 0)
         .unwrap();

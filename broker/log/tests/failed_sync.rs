@@ -2,7 +2,7 @@
 
 mod support;
 
-use host::{Disk, OpenHow, SyncFault};
+use host::{Disk, OpenMode, SyncFault};
 use ids::{LeaderEpoch, Offset};
 use partition_log::{AppendOutcome, EpochEnd, Log, LogConfig, LogFault, SyncNeed};
 use support::*;
@@ -186,5 +186,5 @@ fn a_segment_of_deleted_records_goes_though_it_is_the_last_one_and_the_disk_is_f
     disk.set_capacity(None);
     assert_eq!(append(&mut log, &sequenced(9, 0, 30, 1)).first, Offset(30));
     let name = dir().join("00000000000000000030.log");
-    assert!(disk.open(&name, OpenHow::Read).is_ok());
+    assert!(disk.open(&name, OpenMode::Read).is_ok());
 }

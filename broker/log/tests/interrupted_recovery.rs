@@ -38,7 +38,7 @@ fn damaged_log(suffixes: &[&str]) -> SimDisk {
     let _synced = log.close().unwrap().unwrap().run().unwrap();
     assert_eq!(files(&disk, ".txnindex").len(), 3);
     // The log never syncs this file. Without it, a deleted index looks like a segment without aborted transactions.
-    let checkpoint = disk.open(&dir().join("txnindex-checkpoint"), host::OpenHow::Write);
+    let checkpoint = disk.open(&dir().join("txnindex-checkpoint"), host::OpenMode::Write);
     checkpoint.unwrap().sync_data().unwrap();
     for name in suffixes.iter().flat_map(|suffix| files(&disk, suffix)) {
         disk.remove_file(&dir().join(name)).unwrap();
@@ -92,9 +92,9 @@ fn a_rebuild_that_is_killed_or_loses_power_at_any_step_is_repeated() {
         for power_loss in [None, Some(1), Some(2), Some(3), Some(4)] {
             for steps in 0.. {
                 let disk = damaged_log(damage);
-                disk.stop_after(steps);
+                disk.fail_after(steps);
                 let has_finished = try_open(&disk);
-                disk.go_on();
+                disk.resume();
                 if let Some(seed) = power_loss {
                     disk.crash(seed);
                 }

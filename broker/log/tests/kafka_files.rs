@@ -5,7 +5,7 @@ mod support;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use host::{Disk, OpenHow, SimDisk};
+use host::{Disk, OpenMode, SimDisk};
 use ids::Offset;
 use partition_log::{CleanupPolicy, Log, LogConfig, OpenReport, Opening};
 use support::*;
@@ -47,7 +47,7 @@ fn rename(disk: &SimDisk, from: &str, to: &str) {
 }
 
 fn write(disk: &SimDisk, name: &str, bytes: &[u8]) {
-    let file = disk.open(&dir().join(name), OpenHow::CreateOrWrite).unwrap();
+    let file = disk.open(&dir().join(name), OpenMode::CreateOrWrite).unwrap();
     file.set_len(0).unwrap();
     file.write_at(bytes, 0).unwrap();
 }
@@ -199,7 +199,7 @@ fn finishing_a_replacement_may_be_interrupted_itself() {
         write(&disk, &name(old[0], ".index.swap"), b"");
         write(&disk, &name(old[0], ".timeindex.swap"), b"");
         for entry in disk.list(&dir()).unwrap() {
-            disk.open(&dir().join(entry.name), OpenHow::Write)
+            disk.open(&dir().join(entry.name), OpenMode::Write)
                 .unwrap()
                 .sync_data()
                 .unwrap();

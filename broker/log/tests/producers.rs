@@ -2,7 +2,7 @@
 
 mod support;
 
-use host::{Disk, OpenHow, SimDisk};
+use host::{Disk, OpenMode, SimDisk};
 use ids::Offset;
 use partition_log::{AppendOutcome, AppendRefusal, Log, LogConfig, Opening};
 use support::*;
@@ -126,7 +126,7 @@ fn as_written_before(disk: &SimDisk) {
             &body,
         ]
         .concat();
-        let file = disk.open(&path, OpenHow::Write).unwrap();
+        let file = disk.open(&path, OpenMode::Write).unwrap();
         file.set_len(0).unwrap();
         file.write_at(&bytes, 0).unwrap();
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use host::{Disk, OpenHow, SimDisk};
+use host::{Disk, OpenMode, SimDisk};
 use ids::{LeaderEpoch, Offset};
 use partition_log::{
     AppendError, AppendOutcome, EpochHistory, EpochStart, Log, LogConfig, LogFault, OpenReport, Opening,
@@ -124,7 +124,7 @@ fn a_wrong_length_in_the_tail_ends_the_log_there() {
         }
         drop(log);
         let file = disk
-            .open(&dir().join(&files(&disk, ".log")[0]), OpenHow::Write)
+            .open(&dir().join(&files(&disk, ".log")[0]), OpenMode::Write)
             .unwrap();
         file.write_at(bytes, u64::from(size) * 3 + at).unwrap();
         let (log, report) = reopen(&disk, LogConfig::default(), recovering(0));
@@ -149,7 +149,7 @@ fn what_an_earlier_leader_wrote_behind_a_later_one_ends_the_log() {
     }
     drop(log);
     let file = disk
-        .open(&dir().join(&files(&disk, ".log")[0]), OpenHow::Write)
+        .open(&dir().join(&files(&disk, ".log")[0]), OpenMode::Write)
         .unwrap();
     let leader_epoch_at = 12;
     let fourth = u64::from(size) * 3 + leader_epoch_at;
@@ -169,7 +169,7 @@ fn a_recovery_point_behind_the_end_is_pulled_back() {
     let (disk, log) = written(LogConfig::default());
     drop(log);
     let file = disk
-        .open(&dir().join(&files(&disk, ".log")[0]), OpenHow::Write)
+        .open(&dir().join(&files(&disk, ".log")[0]), OpenMode::Write)
         .unwrap();
     file.set_len(file.len().unwrap() / 2).unwrap();
     let (log, _) = reopen(&disk, LogConfig::default(), recovering(1_000));
@@ -207,7 +207,7 @@ fn leftovers_of_a_crash_are_tidied() {
         "leader-epoch-checkpoint.tmp",
         "00000000000000000077.index",
     ] {
-        disk.open(&dir().join(name), OpenHow::CreateNew)
+        disk.open(&dir().join(name), OpenMode::CreateNew)
             .unwrap()
             .write_at(b"x", 0)
             .unwrap();
@@ -239,7 +239,7 @@ fn epochs_are_built_anew_when_their_checkpoint_is_torn() {
             let path = dir().join("leader-epoch-checkpoint");
             disk.remove_file(&path).unwrap();
             if let Some(bytes) = damage {
-                disk.open(&path, OpenHow::CreateNew)
+                disk.open(&path, OpenMode::CreateNew)
                     .unwrap()
                     .write_at(bytes, 0)
                     .unwrap();
@@ -326,7 +326,7 @@ fn a_short_log_is_recovered_without_a_write_and_its_old_time_index_is_not_believ
     log.release_idle().unwrap();
     drop(log);
     let segment = dir().join(&files(&disk, ".log")[0]);
-    disk.open(&segment, OpenHow::Write)
+    disk.open(&segment, OpenMode::Write)
         .unwrap()
         .set_len(kept)
         .unwrap();
@@ -434,7 +434,7 @@ proptest! {
         }
         let written = read_all(&log.view(), Offset::ZERO);
         drop(log);
-        let file = disk.open(&dir().join(&files(&disk, ".log")[0]), OpenHow::Write).unwrap();
+        let file = disk.open(&dir().join(&files(&disk, ".log")[0]), OpenMode::Write).unwrap();
         let cut = cut.min(written.len() as u64);
         file.set_len(cut).unwrap();
         file.write_at(&garbage, cut).unwrap();
@@ -487,7 +487,7 @@ fn opening_an_empty_directory_begins_a_log() {
 
 fn put(disk: &SimDisk, base: i64, bytes: &[u8]) {
     let path = dir().join(format!("{base:020}.log"));
-    disk.open(&path, OpenHow::CreateNew)
+    disk.open(&path, OpenMode::CreateNew)
         .unwrap()
         .write_at(bytes, 0)
         .unwrap();

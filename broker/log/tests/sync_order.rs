@@ -82,7 +82,7 @@ fn the_topic_id_survives_a_power_loss_before_the_first_sync_after_recovery() {
 #[test]
 fn the_topic_id_is_rewritten_when_its_first_sync_failed() {
     let (disk, mut log) = fresh(small_segments());
-    disk.fail_next_sync_of("partition.metadata", SyncFault::Fails);
+    disk.fail_next_sync_for("partition.metadata", SyncFault::Fails);
     assert!(log.append_as_leader(None, &values(1), by_leader(0)).is_err());
 
     append(&mut log, &values(1));

@@ -200,7 +200,7 @@ fn an_abort_is_told_to_readers_though_the_disk_has_no_room_for_its_index() {
     let (disk, mut log) = fresh(LogConfig::default());
     append(&mut log, &data(1, 0));
     append(&mut log, &data(2, 0));
-    disk.set_names_full(true);
+    disk.set_inodes_exhausted(true);
     append_marker(&mut log, &marker(1, 0));
     append_marker(&mut log, &marker(2, 0));
     assert_eq!(
@@ -224,7 +224,7 @@ fn an_abort_is_told_to_readers_though_the_disk_has_no_room_for_its_index() {
         "nothing is called safe without it"
     );
 
-    disk.set_names_full(false);
+    disk.set_inodes_exhausted(false);
     let _synced = log.close().unwrap().unwrap().run().unwrap();
     let (log, report) = reopen(&disk, LogConfig::default(), clean());
     assert_eq!(

@@ -94,7 +94,7 @@ fn settings_of(node: &Node, image: &Image) -> CleanerSettings {
 impl Cleaner {
     /// The life of one thread. One that is not wanted any more waits until it is.
     fn work(&self, index: usize) {
-        host::give_way();
+        host::lower_thread_priority();
         while let Some(settings) = self.pace.when_wanted(index) {
             let next = self.queue.lock().next(&self.node);
             let Some(due) = next else {

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::Room;
+use host::FdHeadroom;
 use net::Listener;
 use observe::Door;
 use tls::Peer;
@@ -55,22 +55,22 @@ pub async fn accept(
                 _ = stopping.wait_for(|stopping| *stopping) => return,
             }
         }
-        if room == Room::Enough
+        if room == FdHeadroom::Available
             && let Err(wait) = hall.node.admits(&hall.entrance.name, host)
         {
             hall.keep_waiting(stream, host, wait);
             continue;
         }
         match room {
-            Room::Enough if hall.entrance.is_open() => {
+            FdHeadroom::Available if hall.entrance.is_open() => {
                 hall.begin(Visitor::known(Socket::Plain(stream), Peer::anonymous()), host)
             }
-            Room::Enough => drop(tokio::spawn(hall.clone().let_in(stream, host))),
-            Room::Reserved => {
+            FdHeadroom::Available => drop(tokio::spawn(hall.clone().let_in(stream, host))),
+            FdHeadroom::Reserved => {
                 door.runs_short();
                 tokio::spawn(hall.clone().let_in_nodes(stream, host));
             }
-            Room::None => door.runs_short(),
+            FdHeadroom::Exhausted => door.runs_short(),
         }
     }
 }

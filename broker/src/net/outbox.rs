@@ -200,7 +200,7 @@ async fn send_copied(peer: Peer<'_>, slice: &FileSlice) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use futures::FutureExt;
-    use host::{Disk as _, OpenHow, OsDisk};
+    use host::{Disk as _, OpenMode, OsDisk};
     use tokio::io::AsyncReadExt as _;
     use tokio::net::TcpListener;
     use wire::messages::ListGroupsResponse;
@@ -213,7 +213,7 @@ mod tests {
     async fn small_answers_come_whole_also_where_the_socket_takes_a_part_of_one() {
         let dir = tempfile::tempdir().unwrap();
         let file = OsDisk
-            .open(&dir.path().join("segment"), OpenHow::CreateNew)
+            .open(&dir.path().join("segment"), OpenMode::CreateNew)
             .unwrap();
         let written: Vec<u8> = (0..60_000_u32).map(|at| ((at * 31) >> 3) as u8).collect();
         file.write_at(&written, 0).unwrap();

@@ -72,7 +72,7 @@ mod tests {
     use std::time::Duration;
 
     use bytes::{Bytes, BytesMut};
-    use host::{Disk as _, OpenHow, OsDisk};
+    use host::{Disk as _, OpenMode, OsDisk};
     use metadata::config::TlsVersion;
 
     use super::super::response::FileSlice;
@@ -88,7 +88,7 @@ mod tests {
     async fn an_answer_comes_as_it_is_across_the_borders_of_records_and_pieces() {
         let dir = tempfile::tempdir().unwrap();
         let file = OsDisk
-            .open(&dir.path().join("segment"), OpenHow::CreateNew)
+            .open(&dir.path().join("segment"), OpenMode::CreateNew)
             .unwrap();
         let written: Vec<u8> = (0..500_000_u32).map(|at| ((at * 31) >> 3) as u8).collect();
         file.write_at(&written, 0).unwrap();

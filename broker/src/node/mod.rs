@@ -164,7 +164,7 @@ impl Node {
         };
         let producer_ids = ProducerIdShelf::new(Arc::clone(&parts.controllers), Arc::clone(&parts.clock));
         let sessions_max = usize::try_from(parts.settings.limits.fetch_sessions_max).unwrap_or(usize::MAX);
-        let room = Room::new(parts.settings.limits.queued_bytes_max, host::memory_granted());
+        let room = Room::new(parts.settings.limits.queued_bytes_max, host::memory_limit());
         let windows = Windows {
             count: parts.settings.limits.quota_windows,
             size: parts.settings.limits.quota_window,

@@ -24,7 +24,7 @@ pub fn bind(settings: &BrokerSettings) -> Result<Vec<Bound>, String> {
                 "listeners={}://{host}:{}: {}",
                 listener.bind.name,
                 listener.bind.port,
-                host::cannot_bind(&error)
+                host::describe_bind_error(&error)
             )
         })
     });
@@ -40,7 +40,12 @@ pub fn bind_metrics(settings: &BrokerSettings) -> Result<Option<observe::Endpoin
         return Ok(None);
     };
     let bound = observe::bind(host, *port);
-    let failed = |error| format!("metrics.listener={host}:{port}: {}", host::cannot_bind(&error));
+    let failed = |error| {
+        format!(
+            "metrics.listener={host}:{port}: {}",
+            host::describe_bind_error(&error)
+        )
+    };
     let bound = bound.map_err(failed)?;
     Ok(Some(bound))
 }

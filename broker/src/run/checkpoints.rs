@@ -165,7 +165,7 @@ mod tests {
 
     use std::path::{Path, PathBuf};
 
-    use host::{Disk, OpenHow, SimClock, SimDisk, WallMs};
+    use host::{Disk, OpenMode, SimClock, SimDisk, WallMs};
     use partition_log::{DirOwner, LogFault, LogHost};
     use tokio::sync::mpsc::unbounded_channel;
 
@@ -204,7 +204,7 @@ mod tests {
         for is_full in [false, true] {
             let (disk, gone) = (SimDisk::new(), Path::new("/logs/0.log.deleted"));
             let dirs = dirs_on(&disk);
-            disk.open(gone, OpenHow::CreateNew).unwrap();
+            disk.open(gone, OpenMode::CreateNew).unwrap();
             let (doomed, removed) = unbounded_channel();
             let missing = PathBuf::from("/logs/0.index.deleted");
             doomed

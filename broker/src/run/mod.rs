@@ -16,7 +16,7 @@ mod start;
 
 use std::sync::Arc;
 
-use host::{Clock, Ending, Entropy, OsClock, OsDisk, OsEntropy};
+use host::{Clock, Entropy, ExitReason, OsClock, OsDisk, OsEntropy};
 use metadata::config::{BrokerSettings, NodeConfig, ReplicaSelector};
 use net::Bound;
 use observe::{Signals, Watched};
@@ -34,12 +34,12 @@ use crate::node::{Node, Parts};
 use crate::storage::dirs::{self, Dirs, DirsError};
 
 /// Runs a broker until it is asked to stop.
-pub fn run(config: NodeConfig) -> Ending {
+pub fn run(config: NodeConfig) -> ExitReason {
     let settings = match BrokerSettings::from_config(&config) {
         Ok(settings) => settings,
-        Err(errors) => return Ending::NotBegun(errors.iter().map(ToString::to_string).collect()),
+        Err(errors) => return ExitReason::StartupFailed(errors.iter().map(ToString::to_string).collect()),
     };
-    if let Err(error) = host::take_all_descriptors() {
+    if let Err(error) = host::raise_fd_limit() {
         warn!(%error, "the limit of open files stays as low as it is");
     }
     for warning in config.warnings() {
@@ -54,15 +54,15 @@ pub fn run(config: NodeConfig) -> Ending {
         );
     }
     if let Err(why) = select_mutant() {
-        return Ending::NotBegun(vec![why]);
+        return ExitReason::StartupFailed(vec![why]);
     }
     let protection = match Protection::open(&settings, &net::fetcher()) {
         Ok(protection) => protection,
-        Err(lines) => return Ending::NotBegun(lines),
+        Err(lines) => return ExitReason::StartupFailed(lines),
     };
     let bound = match bind(&settings).and_then(|bound| Ok((bound, bind_metrics(&settings)?))) {
         Ok(bound) => bound,
-        Err(line) => return Ending::NotBegun(vec![line]),
+        Err(line) => return ExitReason::StartupFailed(vec![line]),
     };
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(start::network_threads())
@@ -76,13 +76,13 @@ pub fn run(config: NodeConfig) -> Ending {
             runtime.shutdown_background();
             ending
         }
-        Err(error) => Ending::Failed(format!("no threads: {error}")),
+        Err(error) => ExitReason::Failed(format!("no threads: {error}")),
     }
 }
 
 /// Breaks one rule on purpose, where the build can.
 fn select_mutant() -> Result<(), String> {
-    let Some(name) = &host::variable("MILLRACE_MUTANT") else {
+    let Some(name) = &host::env_var("MILLRACE_MUTANT") else {
         return Ok(());
     };
     warn!(%name, "a rule is broken on purpose");
@@ -113,10 +113,10 @@ async fn live(
     settings: BrokerSettings,
     protection: Protection,
     (bound, endpoint): (Vec<Bound>, Option<observe::Endpoint>),
-) -> Ending {
+) -> ExitReason {
     let mut signals = match Signals::take_over() {
         Ok(signals) => signals,
-        Err(error) => return Ending::Failed(format!("no signals: {error}")),
+        Err(error) => return ExitReason::Failed(format!("no signals: {error}")),
     };
     let (clock, entropy): (Arc<dyn Clock>, Arc<dyn Entropy>) =
         (Arc::new(OsClock::new()), Arc::new(OsEntropy));
@@ -135,7 +135,7 @@ async fn live(
         // An empty disk takes the controllers' word.
         None => tokio::select! {
             id = cluster::ask(&controllers, &*clock) => id,
-            () = signals.stop() => return Ending::Stopped,
+            () = signals.stop() => return ExitReason::Stopped,
         },
     };
     let owner = DirOwner {
@@ -150,7 +150,7 @@ async fn live(
     let endpoints = endpoints(&settings, &bound, own_name.await.as_deref());
     let coordinators = match Coordinators::start(&config, &watch.metrics) {
         Ok(coordinators) => coordinators,
-        Err(error) => return Ending::Failed(format!("no threads: {error}")),
+        Err(error) => return ExitReason::Failed(format!("no threads: {error}")),
     };
     let node = Node::new(Parts {
         coordinators,
@@ -187,11 +187,11 @@ fn claim(
     Ok((held.or_else(|| given.clone()), dirs::lock(host, paths)?))
 }
 
-fn begin(node: Arc<Node>, protection: Protection) -> Result<Running, Ending> {
+fn begin(node: Arc<Node>, protection: Protection) -> Result<Running, ExitReason> {
     let desks = credentials::desks(&node, &net::fetcher());
-    let desks = desks.map_err(|error| Ending::NotBegun(vec![error.to_string()]))?;
+    let desks = desks.map_err(|error| ExitReason::StartupFailed(vec![error.to_string()]))?;
     let running = Running::start(node, protection, desks);
-    running.map_err(|error| Ending::Failed(format!("no threads: {error}")))
+    running.map_err(|error| ExitReason::Failed(format!("no threads: {error}")))
 }
 
 /// Early: a probe must not take a broker that opens its logs for a dead one.
@@ -205,7 +205,7 @@ fn be_watched(endpoint: Option<observe::Endpoint>, watch: &Arc<Watch>) {
 }
 
 /// The log directories cannot be used.
-fn unusable(error: &DirsError) -> Ending {
+fn unusable(error: &DirsError) -> ExitReason {
     let told = format!("log.dirs: {error}");
-    Ending::NotBegun(told.lines().map(str::to_owned).collect())
+    ExitReason::StartupFailed(told.lines().map(str::to_owned).collect())
 }

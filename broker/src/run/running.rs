@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::lifecycle::{Cause, CleanStop};
-use host::Ending;
+use host::ExitReason;
 use ids::{IncarnationId, Moment};
 use net::Bound;
 use observe::Signals;
@@ -99,7 +99,7 @@ impl Running {
     }
 
     /// Serves clients once the controller says so, until the process is asked to stop or cannot go on.
-    pub async fn until_stopped(mut self, bound: Vec<Bound>, mut signals: Signals) -> Ending {
+    pub async fn until_stopped(mut self, bound: Vec<Bound>, mut signals: Signals) -> ExitReason {
         let mut bound = Some(bound);
         loop {
             let life = self.life.borrow_and_update().clone();
@@ -110,7 +110,7 @@ impl Running {
                         && let Err(error) = self.serve(bound).await
                     {
                         error!(%error, "a listener cannot listen");
-                        return Ending::NotBegun(vec![format!("listeners: {error}")]);
+                        return ExitReason::StartupFailed(vec![format!("listeners: {error}")]);
                     }
                 }
                 Life::Ended(cause) => return self.close(&cause).await,
@@ -179,7 +179,7 @@ impl Running {
     }
 
     /// Closes the logs, writes the checkpoints, then the mark (L-24).
-    async fn close(self, cause: &Cause) -> Ending {
+    async fn close(self, cause: &Cause) -> ExitReason {
         let begun = self.node.clock.now();
         self.say_if_not_let_go(cause);
         self.stopping.send_replace(true);
@@ -248,10 +248,10 @@ impl Running {
         );
     }
 
-    async fn fail(self, reason: &Reason) -> Ending {
+    async fn fail(self, reason: &Reason) -> ExitReason {
         error!(%reason, "stopping");
         let why = reason.to_string();
         self.close(&Cause::Orphaned).await;
-        Ending::Failed(why)
+        ExitReason::Failed(why)
     }
 }

@@ -4,7 +4,7 @@
 use std::io;
 use std::path::Path;
 
-use host::{Disk, OpenHow};
+use host::{Disk, OpenMode};
 use ids::MetadataOffset;
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
@@ -23,7 +23,7 @@ pub struct Events(Reader);
 
 impl Events {
     pub(super) fn of(disk: &dyn Disk, path: &Path) -> io::Result<Events> {
-        Reader::open(disk.open(path, OpenHow::Read)?, MAGIC).map(Events)
+        Reader::open(disk.open(path, OpenMode::Read)?, MAGIC).map(Events)
     }
 }
 
@@ -48,7 +48,7 @@ pub(super) struct Segment {
 impl Segment {
     /// A new one, which begins with an image.
     pub fn begin(disk: &dyn Disk, path: &Path, image: &Image) -> io::Result<Segment> {
-        let writer = Writer::begin(disk.open(path, OpenHow::CreateOrWrite)?, MAGIC)?;
+        let writer = Writer::begin(disk.open(path, OpenMode::CreateOrWrite)?, MAGIC)?;
         let mut segment = Segment {
             writer,
             base_bytes: 0,
@@ -76,7 +76,7 @@ impl Segment {
             Event::Progress(progress) => MetadataOffset(progress.committed_end),
             Event::Hello(_) => return None,
         };
-        let writer = Writer::resume(disk.open(path, OpenHow::Write).ok()?, whole_bytes).ok()?;
+        let writer = Writer::resume(disk.open(path, OpenMode::Write).ok()?, whole_bytes).ok()?;
         Some(Segment {
             writer,
             base_bytes: base_bytes?,

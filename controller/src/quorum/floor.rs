@@ -8,7 +8,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use host::{Disk, File, OpenHow};
+use host::{Disk, File, OpenMode};
 
 use super::trouble::on_own_files;
 use super::types::{Vote, damaged};
@@ -42,7 +42,7 @@ impl FloorFile {
     /// `InvalidData` if the file has bytes and neither slot is whole; `Unsupported` if a newer release wrote it; the
     /// disk's otherwise.
     pub fn open(disk: &dyn Disk, path: &Path) -> io::Result<FloorFile> {
-        let file = disk.open(path, OpenHow::CreateOrWrite).map_err(on_own_files)?;
+        let file = disk.open(path, OpenMode::CreateOrWrite).map_err(on_own_files)?;
         let length = file.len()?;
         let mut newest: Option<(u64, Floor)> = None;
         for slot in 0..2 {
@@ -86,7 +86,7 @@ impl FloorFile {
     /// # Errors
     /// The disk's.
     pub fn is_written(disk: &dyn Disk, path: &Path) -> io::Result<bool> {
-        match disk.open(path, OpenHow::Read) {
+        match disk.open(path, OpenMode::Read) {
             Ok(file) => Ok(!file.is_empty()?),
             Err(fault) if fault.kind() == io::ErrorKind::NotFound => Ok(false),
             Err(fault) => Err(on_own_files(fault)),

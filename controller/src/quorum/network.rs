@@ -253,7 +253,7 @@ async fn send_pieces(
     let mut at = 0;
     let mut next = Some(first);
     let disk = snapshots.disk().clone();
-    let opening = move || disk.open(&snapshot.path, host::OpenHow::Read);
+    let opening = move || disk.open(&snapshot.path, host::OpenMode::Read);
     let file = snapshots.blocking(opening).await?;
     while let Some(piece) = next {
         if pieces.send(piece).await.is_err() {

@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use host::{Disk, OpenHow};
+use host::{Disk, OpenMode};
 
 use super::trouble::is_full;
 
@@ -50,7 +50,7 @@ impl Reserve {
         if size_bytes < RESERVE_BYTES_MIN || self.is_kept() {
             return Ok(());
         }
-        let file = self.disk.open(&self.path, OpenHow::CreateOrWrite)?;
+        let file = self.disk.open(&self.path, OpenMode::CreateOrWrite)?;
         let kept = file.allocate(0, size_bytes);
         if kept.is_err() {
             self.disk.remove_file(&self.path)?;

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt};
-use host::OpenHow;
+use host::OpenMode;
 use ids::ControllerId;
 use millrace_proto::v1;
 use millrace_proto::v1::quorum_server::{Quorum as QuorumRpc, QuorumServer};
@@ -272,7 +272,7 @@ impl Peers {
         let snapshots = &self.quorum.snapshots;
         let (disk, opened) = (snapshots.disk().clone(), path.clone());
         let opening = move || {
-            let file = disk.open(&opened, OpenHow::CreateOrWrite)?;
+            let file = disk.open(&opened, OpenMode::CreateOrWrite)?;
             file.set_len(0)?;
             Ok(file)
         };

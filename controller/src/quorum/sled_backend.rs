@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use host::{Disk, File, OpenHow};
+use host::{Disk, File, OpenMode};
 
 use super::log_backend::{
     Batch, COMMITTED, Contents, Loaded, LogBackend, MetaKey, PURGED, VOTE, assert_dense,
@@ -74,7 +74,7 @@ impl SledBackend {
 
     fn open_as_it_is(disk: &Arc<dyn Disk>, dir: &Path, reserve: Reserve) -> io::Result<SledBackend> {
         let (db, tree) = reserve.backing(|| sled_folder::open(disk.as_ref(), dir))?;
-        let open = |name: &str| disk.open(&dir.join(name), OpenHow::Write).map_err(on_own_files);
+        let open = |name: &str| disk.open(&dir.join(name), OpenMode::Write).map_err(on_own_files);
         let file = open("db")?;
         file.sync_all()?;
         // Sled syncs it never.

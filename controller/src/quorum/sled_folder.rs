@@ -174,11 +174,11 @@ fn answer_in(text: &str) -> Option<io::Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use host::{OpenHow, OsDisk};
+    use host::{OpenMode, OsDisk};
 
     fn folder(path: &Path, marker: &str) {
         OsDisk.create_dir_all(path).unwrap();
-        OsDisk.open(&path.join(marker), OpenHow::CreateNew).unwrap();
+        OsDisk.open(&path.join(marker), OpenMode::CreateNew).unwrap();
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use host::{Disk, EntryKind, OpenHow};
+use host::{Disk, EntryKind, OpenMode};
 
 use super::trouble::{is_full, next_step, on_own_files};
 use super::types::{SnapshotMeta, damaged, decode_snapshot_meta, encode_snapshot_meta};
@@ -193,7 +193,7 @@ impl Snapshots {
     }
 
     fn write_to(&self, incoming: &Path, meta: &SnapshotMeta, dump: &Dump) -> io::Result<()> {
-        let mut out = Writer::begin(self.disk.open(incoming, OpenHow::CreateOrWrite)?, MAGIC)?;
+        let mut out = Writer::begin(self.disk.open(incoming, OpenMode::CreateOrWrite)?, MAGIC)?;
         out.put(&encode_snapshot_meta(meta))?;
         let mut position = BytesMut::new();
         position.put_i64(dump.next_offset);
@@ -271,7 +271,7 @@ fn file_name(meta: &SnapshotMeta) -> String {
 }
 
 fn read(disk: &dyn Disk, path: &Path) -> io::Result<(SnapshotMeta, Dump)> {
-    let file = disk.open(path, OpenHow::Read).map_err(on_own_files)?;
+    let file = disk.open(path, OpenMode::Read).map_err(on_own_files)?;
     let mut frames = Reader::open(file, MAGIC).map_err(cut_short)?;
     let mut frame = || frames.frame().map_err(cut_short);
     let meta = decode_snapshot_meta(&frame()?)?;
@@ -353,7 +353,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         snapshots(dir.path()).write(&meta(2, 5), &dump(5)).unwrap();
         let newest = snapshots(dir.path()).write(&meta(2, 9), &dump(9)).unwrap();
-        let file = OsDisk.open(&newest.path, OpenHow::Write).unwrap();
+        let file = OsDisk.open(&newest.path, OpenMode::Write).unwrap();
         file.set_len(file.len().unwrap() - 1).unwrap();
 
         let (found, _, held) = snapshots(dir.path()).newest().unwrap().unwrap();
@@ -390,7 +390,7 @@ mod tests {
         OsDisk
             .open(
                 &dir.path().join("00000000000000000007-0000000002.snapshot"),
-                OpenHow::CreateNew,
+                OpenMode::CreateNew,
             )
             .unwrap();
 

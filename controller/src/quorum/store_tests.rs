@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use bytes::Bytes;
-use host::{Disk, OpenHow, OsDisk};
+use host::{Disk, OpenMode, OsDisk};
 use openraft::EntryPayload;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use proptest::prelude::*;
@@ -152,7 +152,7 @@ fn a_flipped_bit_in_the_log_never_opens_as_if_nothing_were() {
     let mut first = open(dir.path());
     first.append(payloads(200)).wait().unwrap();
     drop(first);
-    let db = OsDisk.open(&dir.path().join("raft/db"), OpenHow::Write).unwrap();
+    let db = OsDisk.open(&dir.path().join("raft/db"), OpenMode::Write).unwrap();
     let mut at = db.len().unwrap() / 2;
     let mut byte = [0];
     while byte == [0] {

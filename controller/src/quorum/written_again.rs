@@ -6,7 +6,7 @@
 use std::io;
 use std::path::Path;
 
-use host::{Disk, EntryKind, File, OpenHow};
+use host::{Disk, EntryKind, File, OpenMode};
 
 const PIECE_BYTES: usize = 64 * 1024;
 /// Space is given to a file in blocks of no less than this.
@@ -31,9 +31,9 @@ fn write_copy(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     };
     // Beside the folder, for whoever owns that looks at every name in it.
     let beside = dir.with_extension("again");
-    let copied = disk.open(&beside, OpenHow::CreateOrWrite).and_then(|copy| {
+    let copied = disk.open(&beside, OpenMode::CreateOrWrite).and_then(|copy| {
         copy.set_len(0)?;
-        let file = disk.open(path, OpenHow::Read)?;
+        let file = disk.open(path, OpenMode::Read)?;
         pieces(file.as_ref(), |piece, at| put_blocks(copy.as_ref(), piece, at))?;
         copy.set_len(file.len()?)?;
         copy.sync_all()
@@ -49,7 +49,7 @@ fn write_copy(disk: &dyn Disk, path: &Path) -> io::Result<()> {
 }
 
 fn write_onto_itself(disk: &dyn Disk, path: &Path) -> io::Result<()> {
-    let file = disk.open(path, OpenHow::Write)?;
+    let file = disk.open(path, OpenMode::Write)?;
     let put_all = || pieces(file.as_ref(), |piece, at| put(file.as_ref(), piece, at));
     put_all()?;
     // A failure that was never told to anybody comes now, though it is older than this process: it is told once.
@@ -114,7 +114,7 @@ mod tests {
         let (disk, dir) = (SimDisk::new(), Path::new("/log/store"));
         let path = dir.join("db");
         disk.create_dir_all(dir).unwrap();
-        let file = disk.open(&path, OpenHow::CreateNew).unwrap();
+        let file = disk.open(&path, OpenMode::CreateNew).unwrap();
         disk.sync_dir(dir).unwrap();
         file.write_at(&[7; PIECE_BYTES + 9], 0).unwrap();
         disk.fail_next_sync(SyncFault::Lies);

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::Room;
+use host::FdHeadroom;
 use net::{Called, Gate, Listener, Nodes, TurnedAway};
 use observe::Door;
 use tokio::net::TcpStream;
@@ -27,7 +27,7 @@ pub struct Entrance {
     pub listener: Listener,
     /// Its name in the configuration.
     pub name: String,
-    /// How nodes show who they are; `None` is in plain text.
+    /// How nodes show who they are; `Exhausted` is in plain text.
     pub nodes: Option<Nodes>,
     /// Where those are counted who may not.
     pub turned_away: Arc<observe::TurnedAway>,
@@ -62,17 +62,17 @@ pub fn callers(entrance: Entrance, mut stop: watch::Receiver<bool>) -> ReceiverS
             while greetings.try_join_next().is_some() {}
             let greeting = greeter.clone().greet(stream, address);
             match room {
-                Room::Enough => {
+                FdHeadroom::Available => {
                     greetings.spawn(greeting);
                 }
-                Room::Reserved => {
+                FdHeadroom::Reserved => {
                     door.runs_short();
                     greetings.spawn(async move {
                         // Out of time: the connection is closed.
                         let _ = tokio::time::timeout(SILENCE_MAX, greeting).await;
                     });
                 }
-                Room::None => door.runs_short(),
+                FdHeadroom::Exhausted => door.runs_short(),
             }
         }
     });

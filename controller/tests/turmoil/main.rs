@@ -43,7 +43,7 @@ const STORY_LINES: usize = 80;
 const ORDINARY: &[&str] = &[" applies ", " publishes ", " acknowledges ", " refuses"];
 
 fn setting(name: &str) -> Option<u64> {
-    let text = host::environment().into_iter().find(|(key, _)| key == name)?.1;
+    let text = host::env_vars().into_iter().find(|(key, _)| key == name)?.1;
     Some(
         text.parse()
             .unwrap_or_else(|_| panic!("{name}={text}: a number is expected")),
@@ -51,7 +51,7 @@ fn setting(name: &str) -> Option<u64> {
 }
 
 fn only() -> Vec<String> {
-    let named = host::environment()
+    let named = host::env_vars()
         .into_iter()
         .find(|(key, _)| key == "TURMOIL_ONLY");
     let kinds: Vec<String> = named
@@ -95,10 +95,7 @@ fn tell(report: &Report) {
 /// Runs the seed that this process was started for.
 fn run_alone(seed: u64) {
     #[cfg(feature = "mutants")]
-    if let Some((_, mutant)) = host::environment()
-        .iter()
-        .find(|(key, _)| key == "MILLRACE_MUTANT")
-    {
+    if let Some((_, mutant)) = host::env_vars().iter().find(|(key, _)| key == "MILLRACE_MUTANT") {
         assert!(controller::mutants::select(mutant), "there is no mutant {mutant}");
     }
     let disturbed = setting(MILLIS).map_or(DISTURBED, Duration::from_millis);

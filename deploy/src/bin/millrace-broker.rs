@@ -23,11 +23,11 @@ fn main() -> ExitCode {
     observe::say_panics();
     let arguments = Arguments::parse();
     // Thousands of idle replicas would take several times the memory.
-    let small_pages = host::without_huge_pages();
+    let small_pages = host::disable_huge_pages();
     let (levels, reload) = tracing_subscriber::reload::Layer::new(observe::log_levels("info"));
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(observe::stderr)
-        .with_ansi(host::stderr_takes_colour());
+        .with_ansi(host::stderr_supports_color());
     tracing_subscriber::registry().with(levels).with(lines).init();
     broker::log_level::install(reload);
     if let Err(error) = small_pages {

@@ -28,7 +28,7 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(observe::stderr)
-        .with_ansi(host::stderr_takes_colour())
+        .with_ansi(host::stderr_supports_color())
         .with_target(false);
     tracing_subscriber::registry()
         .with(observe::log_levels(LOG_LEVELS))

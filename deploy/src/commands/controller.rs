@@ -119,7 +119,7 @@ async fn change(change: VoterChange, args: &VoterArgs, style: Style) -> Result<(
 }
 
 async fn recover(args: &RecoverArgs, style: Style) -> Result<(), Failure> {
-    let named = configured(args.command_config.as_deref(), &host::environment())?.to(all(&args.controllers));
+    let named = configured(args.command_config.as_deref(), &host::env_vars())?.to(all(&args.controllers));
     let mut all = controllers::statuses(&named).await;
     controllers::ask_the_rest(&named, &mut all).await;
     let mut refusals = vec!["no controller goes on with its log:".to_owned()];

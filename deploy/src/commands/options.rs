@@ -44,7 +44,7 @@ impl Bootstrap {
     /// # Errors
     /// Everything that is wrong with the file, or with those that it names.
     pub fn access(&self) -> Result<Access, Failure> {
-        let mut access = configured(self.command_config.as_deref(), &host::environment())?;
+        let mut access = configured(self.command_config.as_deref(), &host::env_vars())?;
         if !self.bootstrap.is_empty() {
             access.brokers = all(&self.bootstrap);
         }

@@ -9,17 +9,17 @@ use std::os::fd::{AsFd, AsRawFd as _};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Kept from clients, at most.
-const RESERVE_MAX: u64 = 16_384;
+const MAX_RESERVED_FDS: u64 = 16_384;
 
 /// How much room is left behind a descriptor that was just opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Room {
+pub enum FdHeadroom {
     /// Enough for anybody.
-    Enough,
+    Available,
     /// The reserve has begun: enough for those without whom this process cannot do its work.
     Reserved,
     /// The rest is needed for files.
-    None,
+    Exhausted,
 }
 
 /// Has this process take all the descriptors that it may have: the soft limit is low for the sake of old programs, and
@@ -27,7 +27,7 @@ pub enum Room {
 ///
 /// # Errors
 /// The system's; the limit is what it was then.
-pub fn take_all_descriptors() -> io::Result<u64> {
+pub fn raise_fd_limit() -> io::Result<u64> {
     let limit = getrlimit(Resource::Nofile);
     if limit.current != limit.maximum {
         let raised = Rlimit {
@@ -42,20 +42,20 @@ pub fn take_all_descriptors() -> io::Result<u64> {
 /// How much room is left behind a descriptor that was opened this moment. The system gives the lowest number that is free,
 /// so all below are in use.
 #[must_use]
-pub fn room_behind(opened: &impl AsFd) -> Room {
-    let number = u64::try_from(opened.as_fd().as_raw_fd()).unwrap_or(0);
+pub fn fd_headroom(opened: &impl AsFd) -> FdHeadroom {
+    let fd = u64::try_from(opened.as_fd().as_raw_fd()).unwrap_or(0);
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    room(number, limit)
+    headroom(fd, limit)
 }
 
-fn room(number: u64, limit: u64) -> Room {
-    let reserve = (limit / 4).min(RESERVE_MAX);
-    if number < limit - reserve {
-        Room::Enough
-    } else if number < limit - reserve / 2 {
-        Room::Reserved
+fn headroom(fd: u64, limit: u64) -> FdHeadroom {
+    let reserve = (limit / 4).min(MAX_RESERVED_FDS);
+    if fd < limit - reserve {
+        FdHeadroom::Available
+    } else if fd < limit - reserve / 2 {
+        FdHeadroom::Reserved
     } else {
-        Room::None
+        FdHeadroom::Exhausted
     }
 }
 
@@ -66,20 +66,20 @@ mod tests {
     #[test]
     fn the_reserve_grows_with_the_limit_up_to_a_bound() {
         let last_of =
-            |room_is: Room, limit: u64| (0..limit).rev().find(|number| room(*number, limit) == room_is);
+            |room_is: FdHeadroom, limit: u64| (0..limit).rev().find(|fd| headroom(*fd, limit) == room_is);
         for (limit, enough, reserved) in [(64, 47, 55), (400, 299, 349), (1_048_576, 1_032_191, 1_040_383)] {
-            assert_eq!(last_of(Room::Enough, limit), Some(enough));
-            assert_eq!(last_of(Room::Reserved, limit), Some(reserved));
-            assert_eq!(last_of(Room::None, limit), Some(limit - 1));
+            assert_eq!(last_of(FdHeadroom::Available, limit), Some(enough));
+            assert_eq!(last_of(FdHeadroom::Reserved, limit), Some(reserved));
+            assert_eq!(last_of(FdHeadroom::Exhausted, limit), Some(limit - 1));
         }
-        assert_eq!(room(5000, u64::MAX), Room::Enough);
+        assert_eq!(headroom(5000, u64::MAX), FdHeadroom::Available);
     }
 
     /// A broker served no more clients than the soft limit, though it may raise it.
     #[test]
     fn a_process_takes_what_it_may_have() {
-        let limit = take_all_descriptors().unwrap();
+        let limit = raise_fd_limit().unwrap();
         assert_eq!(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX), limit);
-        assert_eq!(room_behind(&io::stderr()), Room::Enough);
+        assert_eq!(fd_headroom(&io::stderr()), FdHeadroom::Available);
     }
 }

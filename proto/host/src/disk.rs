@@ -14,7 +14,7 @@ use crate::WallMs;
 
 /// How [`Disk::open`] treats a file that exists or does not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OpenHow {
+pub enum OpenMode {
     /// It must exist; only reads.
     Read,
     /// It must exist; reads and writes.
@@ -36,7 +36,7 @@ pub enum EntryKind {
 
 /// One name in a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PathEntry {
+pub struct DirEntry {
     /// The name, without the directory.
     pub name: String,
     /// File or directory; anything else is not listed.
@@ -49,8 +49,8 @@ pub struct PathEntry {
 pub struct LockGuard(#[allow(dead_code, reason = "held for its drop")] Box<dyn Any + Send + Sync>);
 
 impl LockGuard {
-    pub(crate) fn new(held: impl Any + Send + Sync) -> LockGuard {
-        LockGuard(Box::new(held))
+    pub(crate) fn new(inner: impl Any + Send + Sync) -> LockGuard {
+        LockGuard(Box::new(inner))
     }
 }
 
@@ -65,7 +65,7 @@ impl Debug for LockGuard {
 /// All errors are the operating system's; a full disk is [`io::ErrorKind::StorageFull`].
 pub trait File: Debug + Send + Sync {
     /// Reads at `at` into `into` and returns how many bytes came; zero only at or behind the end.
-    fn read_at(&self, into: &mut [u8], at: u64) -> io::Result<usize>;
+    fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize>;
 
     /// Writes all of `bytes` at `at`. After an error a prefix may have been written.
     fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<()>;
@@ -84,12 +84,12 @@ pub trait File: Debug + Send + Sync {
 
     /// Has the operating system forget what it keeps in memory of these bytes, as far as it is on the disk or counts as if it
     /// were. Whoever writes them again then writes them as new ones.
-    fn forget_cached(&self, _at: u64, _size_bytes: u64) -> io::Result<()> {
+    fn evict_page_cache(&self, _at: u64, _size_bytes: u64) -> io::Result<()> {
         Ok(())
     }
 
     /// Has the operating system begin to write these bytes to the disk, and waits for nothing. Promises nothing either.
-    fn begin_writeback(&self, _at: u64, _size_bytes: u64) {}
+    fn start_writeback(&self, _at: u64, _size_bytes: u64) {}
 
     /// Makes the contents and the length durable.
     fn sync_data(&self) -> io::Result<()>;
@@ -122,10 +122,10 @@ pub trait File: Debug + Send + Sync {
     ///
     /// # Errors
     /// `UnexpectedEof` if the file ends before `into` is full.
-    fn read_exact_at(&self, into: &mut [u8], at: u64) -> io::Result<()> {
+    fn read_exact_at(&self, buf: &mut [u8], at: u64) -> io::Result<()> {
         let mut filled = 0;
-        while filled < into.len() {
-            match self.read_at(&mut into[filled..], at + filled as u64)? {
+        while filled < buf.len() {
+            match self.read_at(&mut buf[filled..], at + filled as u64)? {
                 0 => return Err(io::ErrorKind::UnexpectedEof.into()),
                 read => filled += read,
             }
@@ -139,7 +139,7 @@ pub trait File: Debug + Send + Sync {
 /// All errors are the operating system's: `NotFound`, `AlreadyExists`, `StorageFull` and so on.
 pub trait Disk: Debug + Send + Sync + 'static {
     /// Opens a file.
-    fn open(&self, path: &Path, how: OpenHow) -> io::Result<Arc<dyn File>>;
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>>;
 
     /// Renames a file or directory, replacing a file of the new name. Durable after [`Disk::sync_dir`].
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
@@ -152,7 +152,7 @@ pub trait Disk: Debug + Send + Sync + 'static {
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
 
     /// The files and directories in a directory, sorted by name. Names that are not UTF-8 are left out.
-    fn list(&self, dir: &Path) -> io::Result<Vec<PathEntry>>;
+    fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>>;
 
     /// Whether the name exists.
     fn exists(&self, path: &Path) -> io::Result<bool>;
@@ -179,14 +179,14 @@ pub trait Disk: Debug + Send + Sync + 'static {
     ///
     /// # Errors
     /// `InvalidData` if it is larger than `size_bytes_max`; nothing is then allocated.
-    fn read_file(&self, path: &Path, size_bytes_max: u64) -> io::Result<Vec<u8>> {
-        let file = self.open(path, OpenHow::Read)?;
+    fn read_file(&self, path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
+        let file = self.open(path, OpenMode::Read)?;
         let len = file.len()?;
-        if size_bytes_max < len {
+        if max_bytes < len {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
                 format!(
-                    "{} has {len} bytes, at most {size_bytes_max} were expected",
+                    "{} has {len} bytes, at most {max_bytes} were expected",
                     path.display()
                 ),
             ));
@@ -206,7 +206,7 @@ pub fn replace_file(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()
     let mut temporary = path.as_os_str().to_owned();
     temporary.push(".tmp");
     let temporary = PathBuf::from(temporary);
-    let file = disk.open(&temporary, OpenHow::CreateOrWrite)?;
+    let file = disk.open(&temporary, OpenMode::CreateOrWrite)?;
     file.set_len(0)?;
     file.write_at(bytes, 0)?;
     file.sync_data()?;

@@ -2,22 +2,22 @@
 
 /// How it ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ending {
+pub enum ExitReason {
     /// In order.
     Stopped,
     /// It could not go on.
     Failed(String),
     /// It could not begin; one line for each reason. Nothing was changed.
-    NotBegun(Vec<String>),
+    StartupFailed(Vec<String>),
 }
 
-impl Ending {
+impl ExitReason {
     /// The exit code, and what is to be told: lines for whoever began it.
-    pub fn told(self, program: &str) -> (u8, Vec<String>) {
+    pub fn into_exit_status(self, program: &str) -> (u8, Vec<String>) {
         match self {
-            Ending::Stopped => (0, Vec::new()),
-            Ending::Failed(why) => (1, vec![format!("{program}: {why}")]),
-            Ending::NotBegun(lines) => (2, lines),
+            ExitReason::Stopped => (0, Vec::new()),
+            ExitReason::Failed(reason) => (1, vec![format!("{program}: {reason}")]),
+            ExitReason::StartupFailed(lines) => (2, lines),
         }
     }
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// A source of random bytes.
 pub trait Entropy: Send + Sync + 'static {
     /// Fills `into` with random bytes.
-    fn fill(&self, into: &mut [u8]);
+    fn fill(&self, buf: &mut [u8]);
 
     /// A random number, every value equally likely.
     fn next_u64(&self) -> u64 {
@@ -28,8 +28,8 @@ pub trait Entropy: Send + Sync + 'static {
 pub struct OsEntropy;
 
 impl Entropy for OsEntropy {
-    fn fill(&self, into: &mut [u8]) {
-        getrandom::fill(into).expect("the operating system always has randomness once it has booted");
+    fn fill(&self, buf: &mut [u8]) {
+        getrandom::fill(buf).expect("the operating system always has randomness once it has booted");
     }
 }
 
@@ -49,8 +49,8 @@ impl SeededEntropy {
 }
 
 impl Entropy for SeededEntropy {
-    fn fill(&self, into: &mut [u8]) {
-        for chunk in into.chunks_mut(8) {
+    fn fill(&self, buf: &mut [u8]) {
+        for chunk in buf.chunks_mut(8) {
             let word = self.next_u64().to_le_bytes();
             chunk.copy_from_slice(&word[..chunk.len()]);
         }

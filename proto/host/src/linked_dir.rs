@@ -15,13 +15,13 @@ pub(crate) fn remove(link: &Path) -> io::Result<()> {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return fs::remove_file(link),
         found => found?,
     };
-    if !leads_to_a_directory_of_its_own(link, &target)? {
+    if !is_separate_dir(link, &target)? {
         return fs::remove_file(link);
     }
     for entry in fs::read_dir(&target)? {
         let entry = entry?;
         if !entry.file_type()?.is_dir() {
-            remove_if_there(&entry.path())?;
+            remove_if_exists(&entry.path())?;
         }
     }
     fs::File::open(&target)?.sync_all()?;
@@ -32,15 +32,15 @@ pub(crate) fn remove(link: &Path) -> io::Result<()> {
 }
 
 /// False where the link leads to a file, or to a directory that the link itself lies in.
-fn leads_to_a_directory_of_its_own(link: &Path, target: &Path) -> io::Result<bool> {
-    let around = match link.parent() {
+fn is_separate_dir(link: &Path, target: &Path) -> io::Result<bool> {
+    let link_dir = match link.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => fs::canonicalize(parent)?,
         _ => fs::canonicalize(".")?,
     };
-    Ok(target.is_dir() && !around.starts_with(target))
+    Ok(target.is_dir() && !link_dir.starts_with(target))
 }
 
-fn remove_if_there(path: &Path) -> io::Result<()> {
+fn remove_if_exists(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
         done => done,

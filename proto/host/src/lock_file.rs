@@ -20,14 +20,14 @@ use rustix::fs::FlockOperation;
 ///
 /// # Errors
 /// `WouldBlock` where somebody else holds it; the disk's.
-pub(crate) fn take(path: &Path) -> io::Result<fs::File> {
+pub(crate) fn try_lock(path: &Path) -> io::Result<fs::File> {
     let file = fs::OpenOptions::new()
         .read(true)
         .write(true)
         .create(true)
         .truncate(false)
         .open(path)?;
-    rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive).map_err(held)?;
+    rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive).map_err(map_lock_error)?;
     // A length of zero is the whole file, whatever it grows to.
     let whole = libc::flock {
         l_type: libc::F_WRLCK as libc::c_short,
@@ -39,7 +39,7 @@ pub(crate) fn take(path: &Path) -> io::Result<fs::File> {
     match fcntl(&file, FcntlArg::F_OFD_SETLK(&whole)) {
         // A sandbox may not know this kind; the other one still keeps us apart from ourselves.
         Ok(_) | Err(Errno::EINVAL) => Ok(file),
-        Err(error) => Err(held(error)),
+        Err(error) => Err(map_lock_error(error)),
     }
 }
 
@@ -50,7 +50,7 @@ pub fn is_same_file(one: &Path, other: &Path) -> bool {
 }
 
 /// The system says "again" or "no access" where somebody else holds a record lock.
-fn held(error: impl Into<io::Error>) -> io::Error {
+fn map_lock_error(error: impl Into<io::Error>) -> io::Error {
     let error = error.into();
     match error.kind() {
         io::ErrorKind::PermissionDenied => io::ErrorKind::WouldBlock.into(),

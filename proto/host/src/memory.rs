@@ -7,21 +7,24 @@ use std::path::{Path, PathBuf};
 
 /// The memory that this process may use, in bytes: the smallest of the machine's and of the limits of the control
 /// groups around it, of version 1 or 2. Nothing where the system does not tell.
-pub fn memory_granted() -> Option<u64> {
+pub fn memory_limit() -> Option<u64> {
     let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
     let read = |path: &Path| fs::read_to_string(path).ok();
-    let limits = limits(&text("/proc/self/cgroup"), &text("/proc/self/mountinfo"), read);
-    limits.into_iter().chain(machine(&text("/proc/meminfo"))).min()
+    let limits = cgroup_limits(&text("/proc/self/cgroup"), &text("/proc/self/mountinfo"), read);
+    limits
+        .into_iter()
+        .chain(total_memory(&text("/proc/meminfo")))
+        .min()
 }
 
-fn machine(meminfo: &str) -> Option<u64> {
+fn total_memory(meminfo: &str) -> Option<u64> {
     let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
     let kib: u64 = total.trim().strip_suffix(" kB")?.parse().ok()?;
     Some(kib * 1024)
 }
 
 /// All limits that are set, from the group of this process up to where the file system of the groups begins here.
-fn limits(groups: &str, mounts: &str, read: impl Fn(&Path) -> Option<String>) -> Vec<u64> {
+fn cgroup_limits(groups: &str, mounts: &str, read: impl Fn(&Path) -> Option<String>) -> Vec<u64> {
     let mut found = Vec::new();
     for line in groups.lines() {
         let mut fields = line.splitn(3, ':').skip(1);
@@ -30,17 +33,17 @@ fn limits(groups: &str, mounts: &str, read: impl Fn(&Path) -> Option<String>) ->
         };
         let files: &[&str] = match controllers {
             "" => &["memory.max", "memory.high"],
-            _ if controllers.split(',').any(|one| one == "memory") => &["memory.limit_in_bytes"],
+            _ if controllers.split(',').any(|item| item == "memory") => &["memory.limit_in_bytes"],
             _ => continue,
         };
-        let Some((root, mounted_at)) = mount(mounts, controllers) else {
+        let Some((root, mount_point)) = cgroup_mount(mounts, controllers) else {
             continue;
         };
         // A path from outside of what is mounted here says nothing; the top is a group around this process all the same.
-        let inside = Path::new(path).strip_prefix(&root).unwrap_or(Path::new(""));
-        for group in inside.ancestors() {
+        let relative = Path::new(path).strip_prefix(&root).unwrap_or(Path::new(""));
+        for group in relative.ancestors() {
             let limit = |file: &&str| {
-                read(&mounted_at.join(group).join(file))?
+                read(&mount_point.join(group).join(file))?
                     .trim()
                     .parse::<u64>()
                     .ok()
@@ -52,17 +55,17 @@ fn limits(groups: &str, mounts: &str, read: impl Fn(&Path) -> Option<String>) ->
 }
 
 /// Which group is the top of a mounted hierarchy, and where it is mounted.
-fn mount(mounts: &str, controllers: &str) -> Option<(PathBuf, PathBuf)> {
+fn cgroup_mount(mounts: &str, controllers: &str) -> Option<(PathBuf, PathBuf)> {
     mounts.lines().find_map(|line| {
-        let (place, what) = line.split_once(" - ")?;
-        let mut what = what.split(' ');
-        let (kind, options) = (what.next()?, what.nth(1)?);
-        let is_it = match controllers {
+        let (mount_fields, fs_fields) = line.split_once(" - ")?;
+        let mut fs_fields = fs_fields.split(' ');
+        let (kind, options) = (fs_fields.next()?, fs_fields.nth(1)?);
+        let is_match = match controllers {
             "" => kind == "cgroup2",
-            _ => kind == "cgroup" && options.split(',').any(|one| one == "memory"),
+            _ => kind == "cgroup" && options.split(',').any(|item| item == "memory"),
         };
-        let mut place = place.split(' ').skip(3);
-        is_it.then_some((place.next()?.into(), place.next()?.into()))
+        let mut mount_fields = mount_fields.split(' ').skip(3);
+        is_match.then_some((mount_fields.next()?.into(), mount_fields.next()?.into()))
     })
 }
 
@@ -70,8 +73,8 @@ fn mount(mounts: &str, controllers: &str) -> Option<(PathBuf, PathBuf)> {
 mod tests {
     use super::*;
 
-    fn found(groups: &str, mounts: &str, files: &[(&str, &str)]) -> Vec<u64> {
-        limits(groups, mounts, |path| {
+    fn limits_for(groups: &str, mounts: &str, files: &[(&str, &str)]) -> Vec<u64> {
+        cgroup_limits(groups, mounts, |path| {
             let file = files.iter().find(|(name, _)| Path::new(name) == path);
             file.map(|(_, text)| format!("{text}\n"))
         })
@@ -86,14 +89,17 @@ mod tests {
             ("/sys/fs/cgroup/pod/box/memory.high", "700"),
             ("/sys/fs/cgroup/pod/memory.max", "500"),
         ];
-        assert_eq!(found("0::/pod/box", V2, &files), [700, 500]);
+        assert_eq!(limits_for("0::/pod/box", V2, &files), [700, 500]);
     }
 
     #[test]
     fn a_container_that_sees_itself_as_the_top_has_its_limit_there() {
-        assert_eq!(found("0::/", V2, &[("/sys/fs/cgroup/memory.max", "900")]), [900]);
         assert_eq!(
-            found("0::/../other", V2, &[("/sys/fs/cgroup/memory.max", "900")]),
+            limits_for("0::/", V2, &[("/sys/fs/cgroup/memory.max", "900")]),
+            [900]
+        );
+        assert_eq!(
+            limits_for("0::/../other", V2, &[("/sys/fs/cgroup/memory.max", "900")]),
             [900]
         );
     }
@@ -113,7 +119,7 @@ mod tests {
             ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "134217728"),
         ];
         assert_eq!(
-            found(groups, &mounts, &files),
+            limits_for(groups, &mounts, &files),
             [9_223_372_036_854_771_712, 134_217_728]
         );
     }
@@ -121,9 +127,9 @@ mod tests {
     #[test]
     fn a_machine_tells_its_memory() {
         assert_eq!(
-            machine("MemTotal:       24683520 kB\nMemFree: 1 kB"),
+            total_memory("MemTotal:       24683520 kB\nMemFree: 1 kB"),
             Some(24_683_520 * 1024)
         );
-        assert!(memory_granted().is_some_and(|bytes| 1 << 20 < bytes));
+        assert!(memory_limit().is_some_and(|bytes| 1 << 20 < bytes));
     }
 }

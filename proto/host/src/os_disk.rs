@@ -12,7 +12,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::FallocateFlags;
 
-use crate::{Disk, EntryKind, File, LockGuard, OpenHow, PathEntry, WallMs, linked_dir, lock_file};
+use crate::{DirEntry, Disk, EntryKind, File, LockGuard, OpenMode, WallMs, linked_dir, lock_file};
 
 /// The file system of the operating system.
 #[derive(Clone, Copy, Debug, Default)]
@@ -22,9 +22,9 @@ pub struct OsDisk;
 struct OsFile(fs::File);
 
 impl File for OsFile {
-    fn read_at(&self, into: &mut [u8], at: u64) -> io::Result<usize> {
+    fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
         loop {
-            match self.0.read_at(into, at) {
+            match self.0.read_at(buf, at) {
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
                 done => return done,
             }
@@ -71,7 +71,7 @@ impl File for OsFile {
         }
     }
 
-    fn forget_cached(&self, at: u64, size_bytes: u64) -> io::Result<()> {
+    fn evict_page_cache(&self, at: u64, size_bytes: u64) -> io::Result<()> {
         let size = std::num::NonZeroU64::new(size_bytes);
         Ok(rustix::fs::fadvise(
             &self.0,
@@ -83,7 +83,7 @@ impl File for OsFile {
 
     /// Without the flags that wait: who waits is told of a failed write, and the next sync then is not.
     #[allow(unsafe_code, reason = "neither rustix nor nix has this call")]
-    fn begin_writeback(&self, at: u64, size_bytes: u64) {
+    fn start_writeback(&self, at: u64, size_bytes: u64) {
         let (Ok(at), Ok(size @ 1..)) = (at.try_into(), size_bytes.try_into()) else {
             return;
         };
@@ -119,8 +119,8 @@ impl File for OsFile {
     }
 }
 
-fn directory(name: String) -> PathEntry {
-    PathEntry {
+fn directory_entry(name: String) -> DirEntry {
+    DirEntry {
         name,
         kind: EntryKind::Directory,
         size_bytes: 0,
@@ -128,12 +128,12 @@ fn directory(name: String) -> PathEntry {
 }
 
 impl Disk for OsDisk {
-    fn open(&self, path: &Path, how: OpenHow) -> io::Result<Arc<dyn File>> {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let mut options = fs::OpenOptions::new();
-        options.read(true).write(how != OpenHow::Read);
+        options.read(true).write(mode != OpenMode::Read);
         options
-            .create(how == OpenHow::CreateOrWrite)
-            .create_new(how == OpenHow::CreateNew);
+            .create(mode == OpenMode::CreateOrWrite)
+            .create_new(mode == OpenMode::CreateNew);
         Ok(Arc::new(OsFile(options.open(path)?)))
     }
 
@@ -152,7 +152,7 @@ impl Disk for OsDisk {
         }
     }
 
-    fn list(&self, dir: &Path) -> io::Result<Vec<PathEntry>> {
+    fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
         let mut entries = Vec::new();
         for entry in fs::read_dir(dir)? {
             let entry = entry?;
@@ -160,29 +160,29 @@ impl Disk for OsDisk {
                 continue;
             };
             // Thousands are listed at a start: the listing itself tells a directory, and only a link needs its whole path walked.
-            let about = match entry.file_type() {
+            let metadata = match entry.file_type() {
                 Ok(kind) if kind.is_dir() => {
-                    entries.push(directory(name));
+                    entries.push(directory_entry(name));
                     continue;
                 }
                 Ok(kind) if kind.is_file() => entry.metadata(),
                 _ => fs::metadata(entry.path()),
             };
-            let about = match about {
+            let metadata = match metadata {
                 // For want of memory, or on a broken disk: a segment that is left out would seem to be gone.
                 Err(e) if [12, 5].map(Some).contains(&e.raw_os_error()) => return Err(e),
                 // A file may go between the listing and the look at it: then it is not there.
                 Err(_) => continue,
-                Ok(about) => about,
+                Ok(metadata) => metadata,
             };
-            if about.is_file() {
-                entries.push(PathEntry {
+            if metadata.is_file() {
+                entries.push(DirEntry {
                     name,
                     kind: EntryKind::File,
-                    size_bytes: about.len(),
+                    size_bytes: metadata.len(),
                 });
-            } else if about.is_dir() {
-                entries.push(directory(name));
+            } else if metadata.is_dir() {
+                entries.push(directory_entry(name));
             }
         }
         entries.sort_by(|a, b| a.name.cmp(&b.name));
@@ -202,16 +202,16 @@ impl Disk for OsDisk {
     }
 
     fn free_bytes(&self, path: &Path) -> io::Result<u64> {
-        let about = rustix::fs::statvfs(path)?;
-        Ok(about.f_bavail.saturating_mul(about.f_frsize))
+        let metadata = rustix::fs::statvfs(path)?;
+        Ok(metadata.f_bavail.saturating_mul(metadata.f_frsize))
     }
 
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
-        let about = rustix::fs::statvfs(path)?;
-        Ok(about.f_blocks.saturating_mul(about.f_frsize))
+        let metadata = rustix::fs::statvfs(path)?;
+        Ok(metadata.f_blocks.saturating_mul(metadata.f_frsize))
     }
 
     fn lock(&self, path: &Path) -> io::Result<LockGuard> {
-        lock_file::take(path).map(LockGuard::new)
+        lock_file::try_lock(path).map(LockGuard::new)
     }
 }

@@ -40,8 +40,8 @@ pub fn replace_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
 ///
 /// # Errors
 /// The system's.
-pub fn give_to(path: &Path, user: u32) -> io::Result<()> {
-    std::os::unix::fs::chown(path, Some(user), None)
+pub fn set_owner(path: &Path, uid: u32) -> io::Result<()> {
+    std::os::unix::fs::chown(path, Some(uid), None)
 }
 
 #[cfg(test)]

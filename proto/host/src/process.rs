@@ -14,7 +14,7 @@ pub struct ProcessUsage {
     /// Descriptors that are open.
     pub open_files: u64,
     /// How many may be.
-    pub open_files_max: u64,
+    pub max_open_files: u64,
     /// Threads.
     pub threads: u64,
     /// Bytes read from disks and written to them, where the kernel counts that.
@@ -25,18 +25,18 @@ pub struct ProcessUsage {
 ///
 /// # Errors
 /// Where the system does not tell.
-pub fn usage_of_this_process() -> io::Result<ProcessUsage> {
+pub fn process_usage() -> io::Result<ProcessUsage> {
     let stat = fs::read_to_string("/proc/self/stat")?;
     let statm = fs::read_to_string("/proc/self/statm")?;
-    let known = |number: Option<u64>| number.ok_or(io::ErrorKind::InvalidData);
+    let required = |number: Option<u64>| number.ok_or(io::ErrorKind::InvalidData);
     let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
     Ok(ProcessUsage {
-        resident_bytes: known(resident_bytes(&statm))?,
-        cpu: processor_time(&stat).ok_or(io::ErrorKind::InvalidData)?,
+        resident_bytes: required(resident_bytes(&statm))?,
+        cpu: cpu_time(&stat).ok_or(io::ErrorKind::InvalidData)?,
         // The listing itself is open while it is read.
         open_files: (fs::read_dir("/proc/self/fd")?.count() as u64).saturating_sub(1),
-        open_files_max: limit.current.unwrap_or(u64::MAX),
-        threads: known(field(&stat, 17))?,
+        max_open_files: limit.current.unwrap_or(u64::MAX),
+        threads: required(stat_field(&stat, 17))?,
         disk_bytes: disk_bytes(&fs::read_to_string("/proc/self/io").unwrap_or_default()),
     })
 }
@@ -50,10 +50,10 @@ fn disk_bytes(io: &str) -> Option<(u64, u64)> {
 }
 
 /// From now on the calling thread gets about a tenth of a processor that others want too. Where that is refused, it stays as it is.
-pub fn give_way() {
-    const NICER_BY: i32 = 10;
+pub fn lower_thread_priority() {
+    const NICE_INCREMENT: i32 = 10;
     // On Linux every thread has a niceness of its own.
-    let _ = rustix::process::nice(NICER_BY);
+    let _ = rustix::process::nice(NICE_INCREMENT);
 }
 
 /// Whether this process ignores a signal, as whoever began it chose: `nohup` does so with SIGHUP. Not where the system does
@@ -61,10 +61,10 @@ pub fn give_way() {
 #[must_use]
 pub fn ignores_signal(number: i32) -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    ignored(&status, number)
+    is_signal_ignored(&status, number)
 }
 
-fn ignored(status: &str, number: i32) -> bool {
+fn is_signal_ignored(status: &str, number: i32) -> bool {
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
     let bit = u32::try_from(number - 1)
@@ -80,15 +80,15 @@ fn ignored(status: &str, number: i32) -> bool {
 ///
 /// # Errors
 /// Where the kernel has no such choice; nothing is different then.
-pub fn without_huge_pages() -> io::Result<()> {
+pub fn disable_huge_pages() -> io::Result<()> {
     Ok(rustix::thread::disable_transparent_huge_pages(true)?)
 }
 
 /// User and system time, of what `/proc/ID/stat` says.
-pub(crate) fn processor_time(stat: &str) -> Option<Duration> {
-    let ticks = field(stat, 11)? + field(stat, 12)?;
-    let each_second = rustix::param::clock_ticks_per_second().max(1);
-    Some(Duration::from_millis(ticks * 1_000 / each_second))
+pub(crate) fn cpu_time(stat: &str) -> Option<Duration> {
+    let ticks = stat_field(stat, 11)? + stat_field(stat, 12)?;
+    let ticks_per_second = rustix::param::clock_ticks_per_second().max(1);
+    Some(Duration::from_millis(ticks * 1_000 / ticks_per_second))
 }
 
 /// Memory in RAM, of what `/proc/ID/statm` says.
@@ -98,9 +98,9 @@ pub(crate) fn resident_bytes(statm: &str) -> Option<u64> {
 }
 
 /// A number behind the name of a process, which may hold anything.
-fn field(stat: &str, place: usize) -> Option<u64> {
+fn stat_field(stat: &str, index: usize) -> Option<u64> {
     let (_, fields) = stat.rsplit_once(") ")?;
-    fields.split(' ').nth(place)?.parse().ok()
+    fields.split(' ').nth(index)?.parse().ok()
 }
 
 #[cfg(test)]
@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn a_process_can_be_without_huge_pages() {
-        without_huge_pages().unwrap();
+        disable_huge_pages().unwrap();
         assert!(rustix::thread::transparent_huge_pages_are_disabled().unwrap());
     }
 
@@ -124,18 +124,20 @@ mod tests {
     fn a_name_with_brackets_and_spaces_moves_no_field() {
         let stat = "7 (a ) b) S 1 7 7 0 -1 4194560 1 2 3 4 120 30 5 6 20 0 9 0 100 200 300";
         assert_eq!(
-            [11, 12, 17].map(|place| field(stat, place)),
+            [11, 12, 17].map(|index| stat_field(stat, index)),
             [120, 30, 9].map(Some)
         );
-        assert_eq!(field("7 (a) S 1", 11), None);
+        assert_eq!(stat_field("7 (a) S 1", 11), None);
     }
 
     #[test]
     fn an_ignored_signal_is_one_of_the_mask() {
         let status = "Name:\ta\nSigBlk:\tffffffffffffffff\nSigIgn:\t0000000000001001\n";
-        let found: Vec<i32> = (-1..100).filter(|number| ignored(status, *number)).collect();
+        let found: Vec<i32> = (-1..100)
+            .filter(|number| is_signal_ignored(status, *number))
+            .collect();
         assert_eq!(found, [1, 13]);
-        assert!(!ignored("", 1));
+        assert!(!is_signal_ignored("", 1));
         assert!(
             ignores_signal(13),
             "no process of ours wants to end with its reader"
@@ -144,13 +146,13 @@ mod tests {
 
     #[test]
     fn an_open_file_is_counted() {
-        let before = usage_of_this_process().unwrap();
+        let before = process_usage().unwrap();
         let held: Vec<_> = (0..40).map(|_| fs::File::open("/dev/null").unwrap()).collect();
-        let after = usage_of_this_process().unwrap();
+        let after = process_usage().unwrap();
         // Other tests of this process open and close files meanwhile.
         assert!(before.open_files + 20 < after.open_files, "{before:?} {after:?}");
         assert!(1 << 20 < after.resident_bytes && 1 <= after.threads);
-        assert!(after.open_files < after.open_files_max);
+        assert!(after.open_files < after.max_open_files);
         drop(held);
     }
 }

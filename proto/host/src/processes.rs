@@ -6,7 +6,7 @@ use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::process::{processor_time, resident_bytes};
+use crate::process::{cpu_time, resident_bytes};
 
 /// A process, which may have ended since: every answer is then none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,15 +14,15 @@ pub struct Process(u32);
 
 /// What begins a process again. It has no `Debug`: variables may be secrets.
 #[derive(Clone)]
-pub struct Launch {
+pub struct LaunchSpec {
     /// Its program.
     pub program: PathBuf,
     /// What follows the name of that.
-    pub arguments: Vec<OsString>,
+    pub args: Vec<OsString>,
     /// Its environment.
-    pub variables: Vec<(OsString, OsString)>,
+    pub env: Vec<(OsString, OsString)>,
     /// Where it works.
-    pub folder: PathBuf,
+    pub working_dir: PathBuf,
 }
 
 impl Process {
@@ -34,57 +34,57 @@ impl Process {
     }
 
     /// The one with this number.
-    pub const fn of(id: u32) -> Process {
-        Process(id)
+    pub const fn from_pid(pid: u32) -> Process {
+        Process(pid)
     }
 
     /// Its number.
-    pub const fn id(self) -> u32 {
+    pub const fn pid(self) -> u32 {
         self.0
     }
 
     /// The files of this name on which it holds a lock, by paths that lead there from here, whichever mounts it sees.
-    pub fn locked(self, name: &str) -> Vec<PathBuf> {
-        let held = fs::read_dir(self.place("fd")).into_iter().flatten().flatten();
+    pub fn locked_files(self, name: &str) -> Vec<PathBuf> {
+        let fds = fs::read_dir(self.proc_path("fd")).into_iter().flatten().flatten();
         let is_locked = |entry: &fs::DirEntry| {
-            let facts =
-                || fs::read_to_string(self.place("fdinfo").join(entry.file_name())).unwrap_or_default();
+            let fdinfo =
+                || fs::read_to_string(self.proc_path("fdinfo").join(entry.file_name())).unwrap_or_default();
             fs::read_link(entry.path()).is_ok_and(|target| target.ends_with(name))
-                && facts().contains("\nlock:")
+                && fdinfo().contains("\nlock:")
         };
-        held.filter(is_locked).map(|entry| entry.path()).collect()
+        fds.filter(is_locked).map(|entry| entry.path()).collect()
     }
 
-    /// Whether it holds one of these sockets, as [`listening`] numbers them.
-    pub fn holds(self, sockets: &[u64]) -> bool {
-        let held = fs::read_dir(self.place("fd")).into_iter().flatten().flatten();
+    /// Whether it holds one of these sockets, as [`listening_sockets`] numbers them.
+    pub fn owns_any_socket(self, sockets: &[u64]) -> bool {
+        let fds = fs::read_dir(self.proc_path("fd")).into_iter().flatten().flatten();
         let number = |entry: fs::DirEntry| -> Option<u64> {
             let target = fs::read_link(entry.path()).ok()?;
             let target = target.to_str()?.strip_prefix("socket:[")?;
             target.strip_suffix(']')?.parse().ok()
         };
-        held.filter_map(number).any(|number| sockets.contains(&number))
+        fds.filter_map(number).any(|number| sockets.contains(&number))
     }
 
     /// Processor time of all its threads since it began, and its memory in RAM, in bytes.
-    pub fn spent(self) -> Option<(Duration, u64)> {
-        let time = processor_time(&fs::read_to_string(self.place("stat")).ok()?)?;
-        let memory = resident_bytes(&fs::read_to_string(self.place("statm")).ok()?)?;
+    pub fn cpu_and_memory(self) -> Option<(Duration, u64)> {
+        let time = cpu_time(&fs::read_to_string(self.proc_path("stat")).ok()?)?;
+        let memory = resident_bytes(&fs::read_to_string(self.proc_path("statm")).ok()?)?;
         Some((time, memory))
     }
 
     /// Its share of the memory in RAM, in bytes: of a page that several have, as of their program, each has a part. So it adds up.
-    pub fn share_of_memory(self) -> Option<u64> {
-        let sums = fs::read_to_string(self.place("smaps_rollup")).ok()?;
-        let share = sums.lines().find_map(|line| line.strip_prefix("Pss:"))?;
+    pub fn pss_bytes(self) -> Option<u64> {
+        let rollup = fs::read_to_string(self.proc_path("smaps_rollup")).ok()?;
+        let share = rollup.lines().find_map(|line| line.strip_prefix("Pss:"))?;
         let kib: u64 = share.trim().strip_suffix(" kB")?.parse().ok()?;
         Some(kib * 1024)
     }
 
     /// How it was begun.
-    pub fn launch(self) -> Option<Launch> {
+    pub fn launch_spec(self) -> Option<LaunchSpec> {
         let words = |name| -> Option<Vec<OsString>> {
-            let bytes = fs::read(self.place(name)).ok()?;
+            let bytes = fs::read(self.proc_path(name)).ok()?;
             let words = bytes
                 .strip_suffix(&[0])
                 .into_iter()
@@ -101,35 +101,40 @@ impl Process {
             ))
         };
         // A program that was built anew since is the one that is there now.
-        let program = fs::read_link(self.place("exe")).ok()?.into_os_string().into_vec();
+        let program = fs::read_link(self.proc_path("exe"))
+            .ok()?
+            .into_os_string()
+            .into_vec();
         let program = program.strip_suffix(b" (deleted)").unwrap_or(&program);
-        Some(Launch {
+        Some(LaunchSpec {
             program: OsStr::from_bytes(program).into(),
-            arguments: words("cmdline")?.into_iter().skip(1).collect(),
-            variables: words("environ")?.into_iter().filter_map(variable).collect(),
-            folder: fs::read_link(self.place("cwd")).ok()?,
+            args: words("cmdline")?.into_iter().skip(1).collect(),
+            env: words("environ")?.into_iter().filter_map(variable).collect(),
+            working_dir: fs::read_link(self.proc_path("cwd")).ok()?,
         })
     }
 
-    fn place(self, name: &str) -> PathBuf {
+    fn proc_path(self, name: &str) -> PathBuf {
         PathBuf::from(format!("/proc/{}/{name}", self.0))
     }
 }
 
 /// The sockets that listen at one of these ports, by their numbers.
-pub fn listening(ports: &[u16]) -> Vec<u64> {
+pub fn listening_sockets(ports: &[u16]) -> Vec<u64> {
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(fs::read_to_string);
     let lines = tables.iter().flatten().flat_map(|table| table.lines().skip(1));
-    lines.filter_map(|line| listener(line, ports)).collect()
+    lines
+        .filter_map(|line| parse_listening_socket(line, ports))
+        .collect()
 }
 
 /// The number of the socket in a line of the kernel's table, if it listens at one of the ports.
-fn listener(line: &str, ports: &[u16]) -> Option<u64> {
-    const LISTENS: &str = "0A";
+fn parse_listening_socket(line: &str, ports: &[u16]) -> Option<u64> {
+    const TCP_LISTEN: &str = "0A";
     let fields: Vec<&str> = line.split_whitespace().collect();
     let (_, port) = fields.get(1)?.rsplit_once(':')?;
     let port = u16::from_str_radix(port, 16).ok()?;
-    (*fields.get(3)? == LISTENS && ports.contains(&port)).then_some(())?;
+    (*fields.get(3)? == TCP_LISTEN && ports.contains(&port)).then_some(())?;
     fields.get(9)?.parse().ok()
 }
 
@@ -139,23 +144,29 @@ mod tests {
 
     #[test]
     fn this_process_is_found_with_all_that_is_asked_of_it() {
-        let own = Process::of(std::process::id());
+        let own = Process::from_pid(std::process::id());
         assert!(Process::all().contains(&own));
-        assert!(1 << 20 < own.spent().unwrap().1);
-        let launch = own.launch().unwrap();
+        assert!(1 << 20 < own.cpu_and_memory().unwrap().1);
+        let launch = own.launch_spec().unwrap();
         assert_eq!(launch.program, std::env::current_exe().unwrap());
-        assert_eq!(launch.arguments, std::env::args_os().skip(1).collect::<Vec<_>>());
-        assert_eq!(launch.variables, std::env::vars_os().collect::<Vec<_>>());
+        assert_eq!(launch.args, std::env::args_os().skip(1).collect::<Vec<_>>());
+        assert_eq!(launch.env, std::env::vars_os().collect::<Vec<_>>());
     }
 
     #[test]
     fn who_has_a_file_open_does_not_hold_its_lock() {
-        let (own, dir) = (Process::of(std::process::id()), tempfile::tempdir().unwrap());
+        let (own, dir) = (
+            Process::from_pid(std::process::id()),
+            tempfile::tempdir().unwrap(),
+        );
         let path = dir.path().join("held");
         let _open = fs::File::create(&path).unwrap();
-        assert!(own.locked("held").is_empty());
-        let _lock = crate::lock_file::take(&path).unwrap();
-        assert!(crate::lock_file::is_same_file(&own.locked("held")[0], &path));
+        assert!(own.locked_files("held").is_empty());
+        let _lock = crate::lock_file::try_lock(&path).unwrap();
+        assert!(crate::lock_file::is_same_file(
+            &own.locked_files("held")[0],
+            &path
+        ));
     }
 
     #[test]
@@ -165,18 +176,18 @@ mod tests {
                 assert_eq!(address, "[::1]:0", "without IPv6 only");
                 continue;
             };
-            let sockets = listening(&[listener.local_addr().unwrap().port()]);
+            let sockets = listening_sockets(&[listener.local_addr().unwrap().port()]);
             assert_eq!(sockets.len(), 1);
-            assert!(Process::of(std::process::id()).holds(&sockets));
+            assert!(Process::from_pid(std::process::id()).owns_any_socket(&sockets));
         }
     }
 
     #[test]
     fn a_connection_is_no_listener() {
         let row = |state| format!("  0: 0100007F:2384 00000000:0000 {state} 0:0 00:0 0 0 0 77 1 0");
-        assert_eq!(listener(&row("0A"), &[9092]), Some(77));
-        assert_eq!(listener(&row("01"), &[9092]), None);
-        assert_eq!(listener(&row("0A"), &[9093]), None);
-        assert_eq!(listener("", &[9092]), None);
+        assert_eq!(parse_listening_socket(&row("0A"), &[9092]), Some(77));
+        assert_eq!(parse_listening_socket(&row("01"), &[9092]), None);
+        assert_eq!(parse_listening_socket(&row("0A"), &[9093]), None);
+        assert_eq!(parse_listening_socket("", &[9092]), None);
     }
 }

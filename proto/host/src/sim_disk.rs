@@ -16,9 +16,9 @@ use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use self::contents::Contents;
-use self::names::{Inode, Name, NameChange};
-use crate::{Disk, Entropy, EntryKind, File, LockGuard, OpenHow, PathEntry, SeededEntropy, WallMs};
+use self::contents::FileContents;
+use self::names::{Inode, NameChange, NameEntry};
+use crate::{DirEntry, Disk, Entropy, EntryKind, File, LockGuard, OpenMode, SeededEntropy, WallMs};
 
 /// What the next sync of a file does, see [`SimDisk::fail_next_sync`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,9 +29,9 @@ pub enum SyncFault {
     Lies,
 }
 
-/// What changes a disk, see [`SimDisk::stop_after`].
+/// What changes a disk, see [`SimDisk::fail_after`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Change {
+pub enum DiskOp {
     /// A file is made.
     Create,
     /// Bytes are written, or cut off.
@@ -59,34 +59,34 @@ fn io_error() -> io::Error {
 
 #[derive(Debug, Default)]
 struct State {
-    names: BTreeMap<PathBuf, Name>,
-    durable_names: BTreeMap<PathBuf, Name>,
+    names: BTreeMap<PathBuf, NameEntry>,
+    durable_names: BTreeMap<PathBuf, NameEntry>,
     unsynced_names: Vec<NameChange>,
-    files: BTreeMap<Inode, Contents>,
+    files: BTreeMap<Inode, FileContents>,
     next_inode: Inode,
     /// Raised by a crash: handles and locks of an earlier boot are dead.
     boot: u64,
     locked: BTreeSet<PathBuf>,
     capacity_bytes: Option<u64>,
     /// There is no room for another name.
-    names_full: bool,
+    inodes_exhausted: bool,
     /// Whatever is asked fails.
     broken: bool,
     /// It breaks after so many more changes.
-    changes_left: Option<u32>,
+    ops_left: Option<u32>,
     /// The change at which it did.
-    stopped_at: Option<Change>,
+    stopped_at: Option<DiskOp>,
     /// What the next sync of a file does whose name ends so.
     sync_fault: Option<(&'static str, SyncFault)>,
     /// The next write to a file whose name ends so is damaged: this bit of its last byte.
-    damage: Option<(&'static str, u8)>,
+    corrupt_write: Option<(&'static str, u8)>,
     wall: WallMs,
-    counts: Counts,
+    counts: IoCounts,
 }
 
 /// How often the disk was asked; for tests that must see a path taken.
 #[derive(Clone, Copy, Debug, Default)]
-struct Counts {
+struct IoCounts {
     writes: u64,
     syncs: u64,
 }
@@ -126,8 +126,8 @@ impl SimDisk {
 
     /// Whether there is no room for another name, as where a directory cannot grow or the inodes are used up: nothing can
     /// be created then, and nothing renamed to a name that is not there. What is there can be replaced and removed.
-    pub fn set_names_full(&self, full: bool) {
-        self.state().names_full = full;
+    pub fn set_inodes_exhausted(&self, full: bool) {
+        self.state().inodes_exhausted = full;
     }
 
     /// Whether the device is gone: whatever is asked fails, and nothing changes.
@@ -137,14 +137,14 @@ impl SimDisk {
 
     /// So many more changes are made; from the next one on the disk is broken. It is then as a process leaves it that ends at
     /// that very point.
-    pub fn stop_after(&self, changes: u32) {
-        self.state().changes_left = Some(changes);
+    pub fn fail_after(&self, changes: u32) {
+        self.state().ops_left = Some(changes);
     }
 
-    /// Ends what [`SimDisk::stop_after`] began. Tells the change that was not made, if it came to that.
-    pub fn go_on(&self) -> Option<Change> {
+    /// Ends what [`SimDisk::fail_after`] began. Tells the change that was not made, if it came to that.
+    pub fn resume(&self) -> Option<DiskOp> {
         let mut state = self.state();
-        state.changes_left = None;
+        state.ops_left = None;
         state.broken &= state.stopped_at.is_none();
         state.stopped_at.take()
     }
@@ -156,24 +156,27 @@ impl SimDisk {
 
     /// Sets what the next sync of a file does; it is used up by it.
     pub fn fail_next_sync(&self, fault: SyncFault) {
-        self.fail_next_sync_of("", fault);
+        self.fail_next_sync_for("", fault);
     }
 
     /// The same for files whose name ends so.
-    pub fn fail_next_sync_of(&self, name_ends: &'static str, fault: SyncFault) {
-        self.state().sync_fault = Some((name_ends, fault));
+    pub fn fail_next_sync_for(&self, suffix: &'static str, fault: SyncFault) {
+        self.state().sync_fault = Some((suffix, fault));
     }
 
     /// The kernel writes out by itself what was not synced, and the disk refuses it all. The next sync of each file tells of
     /// it, once; what was refused counts as clean by then.
     pub fn fail_writeback(&self) {
-        self.state().files.values_mut().for_each(Contents::refuse);
+        self.state()
+            .files
+            .values_mut()
+            .for_each(FileContents::fail_writeback);
     }
 
     /// Memory is short: what counts as clean is forgotten, and read from the disk again.
     pub fn drop_caches(&self) {
         let mut state = self.state();
-        state.files.values_mut().for_each(Contents::forget_clean_pages);
+        state.files.values_mut().for_each(FileContents::evict_clean_pages);
     }
 
     /// Flips one bit of a file, as a failing medium does: readers and crashes see it alike.
@@ -191,8 +194,8 @@ impl SimDisk {
     }
 
     /// The next write to a file whose name ends so arrives with one bit of its last byte flipped, and nobody is told.
-    pub fn damage_next_write(&self, name_ends: &'static str, bit: u8) {
-        self.state().damage = Some((name_ends, bit));
+    pub fn corrupt_next_write(&self, suffix: &'static str, bit: u8) {
+        self.state().corrupt_write = Some((suffix, bit));
     }
 
     /// Sets the time that changed files get.
@@ -207,7 +210,7 @@ impl SimDisk {
     }
 
     /// The disk, as a process may ask it.
-    fn working(&self) -> io::Result<MutexGuard<'_, State>> {
+    fn usable_state(&self) -> io::Result<MutexGuard<'_, State>> {
         let state = self.state();
         match state.broken {
             true => Err(io_error()),
@@ -223,61 +226,61 @@ impl SimDisk {
 }
 
 impl State {
-    fn count(&mut self, change: Change) -> io::Result<()> {
-        if self.changes_left == Some(0) {
+    fn count_op(&mut self, change: DiskOp) -> io::Result<()> {
+        if self.ops_left == Some(0) {
             (self.broken, self.stopped_at) = (true, Some(change));
             return Err(io_error());
         }
-        self.changes_left = self.changes_left.map(|left| left - 1);
+        self.ops_left = self.ops_left.map(|left| left - 1);
         Ok(())
     }
 
-    fn change(&mut self, change: NameChange) {
+    fn apply_name_change(&mut self, change: NameChange) {
         change.apply(&mut self.names);
         self.unsynced_names.push(change);
     }
 
-    fn contents_of(&mut self, path: &Path) -> io::Result<&mut Contents> {
+    fn contents_of(&mut self, path: &Path) -> io::Result<&mut FileContents> {
         match self.names.get(path) {
-            Some(Name::File(inode)) => Ok(self
+            Some(NameEntry::File(inode)) => Ok(self
                 .files
                 .get_mut(inode)
                 .expect("a name of a file always has its inode")),
-            Some(Name::Directory) => Err(io::ErrorKind::IsADirectory.into()),
+            Some(NameEntry::Directory) => Err(io::ErrorKind::IsADirectory.into()),
             None => Err(io::ErrorKind::NotFound.into()),
         }
     }
 
     /// A removed file gives its room back when nobody has it open any more.
     fn used_bytes(&self) -> u64 {
-        let named: BTreeSet<Inode> = self.names.values().filter_map(Name::inode).collect();
-        let there = self
+        let named: BTreeSet<Inode> = self.names.values().filter_map(NameEntry::inode).collect();
+        let allocated = self
             .files
             .iter()
             .filter(|(inode, contents)| 0 < contents.handles || named.contains(inode));
-        there.map(|(_, contents)| contents.live().len() as u64).sum()
+        allocated.map(|(_, contents)| contents.live().len() as u64).sum()
     }
 
     /// Whether there is room for a name that is not there yet.
-    fn has_room_for_name(&self) -> io::Result<()> {
-        match self.names_full {
+    fn check_free_inode(&self) -> io::Result<()> {
+        match self.inodes_exhausted {
             true => Err(io::ErrorKind::StorageFull.into()),
             false => Ok(()),
         }
     }
 
-    fn is_named(&self, inode: Inode, name_ends: &str) -> bool {
+    fn has_name_suffix(&self, inode: Inode, suffix: &str) -> bool {
         self.names.iter().any(|(path, name)| {
             let file_name = path.file_name().and_then(|name| name.to_str());
-            *name == Name::File(inode) && file_name.is_some_and(|name| name.ends_with(name_ends))
+            *name == NameEntry::File(inode) && file_name.is_some_and(|name| name.ends_with(suffix))
         })
     }
 
     /// What the sync of a file is to do, if anything was asked for it.
     fn take_sync_fault(&mut self, inode: Inode) -> Option<SyncFault> {
-        let (name_ends, fault) = self.sync_fault?;
+        let (suffix, fault) = self.sync_fault?;
         // Also a file that has lost its name.
-        if !name_ends.is_empty() && !self.is_named(inode, name_ends) {
+        if !suffix.is_empty() && !self.has_name_suffix(inode, suffix) {
             return None;
         }
         self.sync_fault = None;
@@ -285,7 +288,7 @@ impl State {
     }
 
     /// How many of the bytes `[at, end)` may be written to a file of this length.
-    fn room(&self, len: u64, at: u64, end: u64) -> u64 {
+    fn writable_bytes(&self, len: u64, at: u64, end: u64) -> u64 {
         let Some(capacity) = self.capacity_bytes else {
             return end - at;
         };
@@ -294,23 +297,23 @@ impl State {
     }
 
     /// Damages what is written to a file, if that was asked for.
-    fn damage_once(&mut self, inode: Inode, bytes: &mut [u8]) {
-        let (Some((name_ends, bit)), Some(last)) = (self.damage, bytes.last_mut()) else {
+    fn maybe_corrupt(&mut self, inode: Inode, bytes: &mut [u8]) {
+        let (Some((suffix, bit)), Some(last)) = (self.corrupt_write, bytes.last_mut()) else {
             return;
         };
-        if self.is_named(inode, name_ends) {
+        if self.has_name_suffix(inode, suffix) {
             *last ^= 1 << (bit % 8);
-            self.damage = None;
+            self.corrupt_write = None;
         }
     }
 
-    fn parent_exists(&self, path: &Path) -> io::Result<()> {
+    fn check_parent(&self, path: &Path) -> io::Result<()> {
         match path.parent() {
             None => Ok(()),
             Some(parent) if parent.as_os_str().is_empty() || parent == Path::new("/") => Ok(()),
             Some(parent) => match self.names.get(parent) {
-                Some(Name::Directory) => Ok(()),
-                Some(Name::File(_)) => Err(io::ErrorKind::NotADirectory.into()),
+                Some(NameEntry::Directory) => Ok(()),
+                Some(NameEntry::File(_)) => Err(io::ErrorKind::NotADirectory.into()),
                 None => Err(io::ErrorKind::NotFound.into()),
             },
         }
@@ -324,7 +327,7 @@ struct SimFile {
     boot: u64,
     writable: bool,
     /// The errors of this file that it knows of.
-    known_errors: Mutex<u64>,
+    seen_errors: Mutex<u64>,
 }
 
 impl Drop for SimFile {
@@ -339,17 +342,17 @@ impl Drop for SimFile {
 }
 
 impl SimFile {
-    fn with<T>(&self, ask: impl FnOnce(&mut State) -> io::Result<T>) -> io::Result<T> {
-        let mut state = self.disk.working()?;
+    fn with_state<T>(&self, operation: impl FnOnce(&mut State) -> io::Result<T>) -> io::Result<T> {
+        let mut state = self.disk.usable_state()?;
         if state.boot != self.boot {
             return Err(io::Error::other(
                 "this handle was opened before the machine crashed",
             ));
         }
-        ask(&mut state)
+        operation(&mut state)
     }
 
-    fn contents<'a>(&self, state: &'a mut State) -> &'a mut Contents {
+    fn contents<'a>(&self, state: &'a mut State) -> &'a mut FileContents {
         state
             .files
             .get_mut(&self.inode)
@@ -360,21 +363,21 @@ impl SimFile {
         if !self.writable {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
-        self.with(|state| {
-            state.count(Change::Write)?;
+        self.with_state(|state| {
+            state.count_op(DiskOp::Write)?;
             let len = self.contents(state).live().len() as u64;
-            let room = state.room(len, at, at + bytes.len() as u64) as usize;
+            let writable = state.writable_bytes(len, at, at + bytes.len() as u64) as usize;
             let wall = state.wall;
             state.counts.writes += 1;
-            let mut bytes_kept = bytes[..room].to_vec();
-            state.damage_once(self.inode, &mut bytes_kept);
+            let mut bytes_kept = bytes[..writable].to_vec();
+            state.maybe_corrupt(self.inode, &mut bytes_kept);
             let at = usize::try_from(at).map_err(io::Error::other)?;
             let contents = self.contents(state);
-            if 0 < room {
+            if 0 < writable {
                 contents.write(at, bytes_kept);
                 contents.modified = wall;
             }
-            if room < bytes.len() {
+            if writable < bytes.len() {
                 Err(io::ErrorKind::StorageFull.into())
             } else {
                 Ok(())
@@ -384,12 +387,12 @@ impl SimFile {
 }
 
 impl File for SimFile {
-    fn read_at(&self, into: &mut [u8], at: u64) -> io::Result<usize> {
-        self.with(|state| {
+    fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
+        self.with_state(|state| {
             let live = self.contents(state).live();
             let start = usize::try_from(at).unwrap_or(usize::MAX).min(live.len());
-            let read = into.len().min(live.len() - start);
-            into[..read].copy_from_slice(&live[start..start + read]);
+            let read = buf.len().min(live.len() - start);
+            buf[..read].copy_from_slice(&live[start..start + read]);
             Ok(read)
         })
     }
@@ -409,7 +412,7 @@ impl File for SimFile {
     }
 
     fn len(&self) -> io::Result<u64> {
-        self.with(|state| Ok(self.contents(state).live().len() as u64))
+        self.with_state(|state| Ok(self.contents(state).live().len() as u64))
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
@@ -417,10 +420,10 @@ impl File for SimFile {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
         let to = usize::try_from(len).map_err(io::Error::other)?;
-        self.with(|state| {
-            state.count(Change::Write)?;
+        self.with_state(|state| {
+            state.count_op(DiskOp::Write)?;
             let from = self.contents(state).live().len() as u64;
-            if from < len && state.room(from, from, len) < len - from {
+            if from < len && state.writable_bytes(from, from, len) < len - from {
                 return Err(io::ErrorKind::StorageFull.into());
             }
             let wall = state.wall;
@@ -432,25 +435,25 @@ impl File for SimFile {
     }
 
     fn allocate(&self, _at: u64, _size_bytes: u64) -> io::Result<()> {
-        self.with(|_| Ok(()))
+        self.with_state(|_| Ok(()))
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.with(|state| {
-            state.count(Change::Sync)?;
+        self.with_state(|state| {
+            state.count_op(DiskOp::Sync)?;
             state.counts.syncs += 1;
             let fault = state.take_sync_fault(self.inode);
-            let mut known = self.known_errors.lock().expect("nobody panics with it");
+            let mut seen = self.seen_errors.lock().expect("nobody panics with it");
             let contents = self.contents(state);
             if fault == Some(SyncFault::Fails) {
-                contents.refuse();
+                contents.fail_writeback();
             }
-            let is_told = contents.tell_error(&mut known);
+            let has_error = contents.report_error(&mut seen);
             match fault {
                 Some(SyncFault::Lies) => Ok(()),
-                _ if is_told || fault.is_some() => Err(io_error()),
+                _ if has_error || fault.is_some() => Err(io_error()),
                 _ => {
-                    contents.save();
+                    contents.sync();
                     Ok(())
                 }
             }
@@ -462,11 +465,11 @@ impl File for SimFile {
     }
 
     fn modified(&self) -> io::Result<WallMs> {
-        self.with(|state| Ok(self.contents(state).modified))
+        self.with_state(|state| Ok(self.contents(state).modified))
     }
 
     fn set_modified(&self, time: WallMs) -> io::Result<()> {
-        self.with(|state| {
+        self.with_state(|state| {
             self.contents(state).modified = time;
             Ok(())
         })
@@ -478,77 +481,81 @@ impl File for SimFile {
 }
 
 impl Disk for SimDisk {
-    fn open(&self, path: &Path, how: OpenHow) -> io::Result<Arc<dyn File>> {
-        let mut state = self.working()?;
-        let inode = match (state.names.get(path).copied(), how) {
-            (Some(Name::Directory), _) => return Err(io::ErrorKind::IsADirectory.into()),
-            (Some(Name::File(_)), OpenHow::CreateNew) => return Err(io::ErrorKind::AlreadyExists.into()),
-            (Some(Name::File(inode)), _) => inode,
-            (None, OpenHow::Read | OpenHow::Write) => return Err(io::ErrorKind::NotFound.into()),
-            (None, OpenHow::CreateOrWrite | OpenHow::CreateNew) => {
-                state.parent_exists(path)?;
-                state.has_room_for_name()?;
-                state.count(Change::Create)?;
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
+        let mut state = self.usable_state()?;
+        let inode = match (state.names.get(path).copied(), mode) {
+            (Some(NameEntry::Directory), _) => return Err(io::ErrorKind::IsADirectory.into()),
+            (Some(NameEntry::File(_)), OpenMode::CreateNew) => {
+                return Err(io::ErrorKind::AlreadyExists.into());
+            }
+            (Some(NameEntry::File(inode)), _) => inode,
+            (None, OpenMode::Read | OpenMode::Write) => return Err(io::ErrorKind::NotFound.into()),
+            (None, OpenMode::CreateOrWrite | OpenMode::CreateNew) => {
+                state.check_parent(path)?;
+                state.check_free_inode()?;
+                state.count_op(DiskOp::Create)?;
                 let inode = state.next_inode;
                 state.next_inode += 1;
-                let contents = Contents::new(state.wall);
+                let contents = FileContents::new(state.wall);
                 state.files.insert(inode, contents);
-                state.change(NameChange::Create(path.to_owned(), Name::File(inode)));
+                state.apply_name_change(NameChange::Create(path.to_owned(), NameEntry::File(inode)));
                 inode
             }
         };
         let boot = state.boot;
         let contents = state.files.get_mut(&inode).expect("it was found, or made");
         contents.handles += 1;
-        let known_errors = Mutex::new(contents.known_errors());
+        let seen_errors = Mutex::new(contents.seen_errors());
         drop(state);
         Ok(Arc::new(SimFile {
             disk: self.clone(),
             inode,
             boot,
-            writable: how != OpenHow::Read,
-            known_errors,
+            writable: mode != OpenMode::Read,
+            seen_errors,
         }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let mut state = self.working()?;
+        let mut state = self.usable_state()?;
         let name = *state.names.get(from).ok_or(io::ErrorKind::NotFound)?;
-        state.parent_exists(to)?;
+        state.check_parent(to)?;
         match (name, state.names.get(to)) {
-            (_, None) => state.has_room_for_name()?,
-            (Name::File(_), Some(Name::File(_))) => {}
-            (Name::File(_), Some(Name::Directory)) => return Err(io::ErrorKind::IsADirectory.into()),
-            (Name::Directory, Some(_)) => return Err(io::ErrorKind::AlreadyExists.into()),
+            (_, None) => state.check_free_inode()?,
+            (NameEntry::File(_), Some(NameEntry::File(_))) => {}
+            (NameEntry::File(_), Some(NameEntry::Directory)) => {
+                return Err(io::ErrorKind::IsADirectory.into());
+            }
+            (NameEntry::Directory, Some(_)) => return Err(io::ErrorKind::AlreadyExists.into()),
         }
-        state.count(Change::Rename)?;
-        state.change(NameChange::Rename(from.to_owned(), to.to_owned()));
+        state.count_op(DiskOp::Rename)?;
+        state.apply_name_change(NameChange::Rename(from.to_owned(), to.to_owned()));
         Ok(())
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        let mut state = self.working()?;
+        let mut state = self.usable_state()?;
         state.contents_of(path)?;
-        state.count(Change::Remove)?;
-        state.change(NameChange::Remove(path.to_owned()));
+        state.count_op(DiskOp::Remove)?;
+        state.apply_name_change(NameChange::Remove(path.to_owned()));
         Ok(())
     }
 
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
-        let mut state = self.working()?;
+        let mut state = self.usable_state()?;
         match state.names.get(path) {
             None => Err(io::ErrorKind::NotFound.into()),
-            Some(Name::File(_)) => Err(io::ErrorKind::NotADirectory.into()),
-            Some(Name::Directory) => {
-                state.change(NameChange::Remove(path.to_owned()));
+            Some(NameEntry::File(_)) => Err(io::ErrorKind::NotADirectory.into()),
+            Some(NameEntry::Directory) => {
+                state.apply_name_change(NameChange::Remove(path.to_owned()));
                 Ok(())
             }
         }
     }
 
-    fn list(&self, dir: &Path) -> io::Result<Vec<PathEntry>> {
-        let state = self.working()?;
-        if dir != Path::new("/") && state.names.get(dir) != Some(&Name::Directory) {
+    fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
+        let state = self.usable_state()?;
+        if dir != Path::new("/") && state.names.get(dir) != Some(&NameEntry::Directory) {
             return Err(io::ErrorKind::NotFound.into());
         }
         let mut entries = Vec::new();
@@ -564,10 +571,10 @@ impl Disk for SimDisk {
                 continue;
             }
             let (kind, size_bytes) = match name {
-                Name::Directory => (EntryKind::Directory, 0),
-                Name::File(inode) => (EntryKind::File, state.files[inode].live().len() as u64),
+                NameEntry::Directory => (EntryKind::Directory, 0),
+                NameEntry::File(inode) => (EntryKind::File, state.files[inode].live().len() as u64),
             };
-            entries.push(PathEntry {
+            entries.push(DirEntry {
                 name: text.to_owned(),
                 kind,
                 size_bytes,
@@ -577,19 +584,19 @@ impl Disk for SimDisk {
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
-        Ok(self.working()?.names.contains_key(path))
+        Ok(self.usable_state()?.names.contains_key(path))
     }
 
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
-        let mut state = self.working()?;
+        let mut state = self.usable_state()?;
         let ancestors: Vec<_> = dir.ancestors().filter(|a| a.file_name().is_some()).collect();
         for ancestor in ancestors.into_iter().rev() {
             match state.names.get(ancestor) {
-                Some(Name::Directory) => {}
-                Some(Name::File(_)) => return Err(io::ErrorKind::NotADirectory.into()),
+                Some(NameEntry::Directory) => {}
+                Some(NameEntry::File(_)) => return Err(io::ErrorKind::NotADirectory.into()),
                 None => {
-                    state.has_room_for_name()?;
-                    state.change(NameChange::Create(ancestor.to_owned(), Name::Directory));
+                    state.check_free_inode()?;
+                    state.apply_name_change(NameChange::Create(ancestor.to_owned(), NameEntry::Directory));
                 }
             }
         }
@@ -597,18 +604,18 @@ impl Disk for SimDisk {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        let mut state = self.working()?;
+        let mut state = self.usable_state()?;
         let state = &mut *state;
-        if state.names.get(dir) != Some(&Name::Directory) {
+        if state.names.get(dir) != Some(&NameEntry::Directory) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        state.count(Change::Sync)?;
+        state.count_op(DiskOp::Sync)?;
         // Journalling file systems commit names in order: syncing one directory makes every earlier change
         // durable up to the last one that concerns it.
-        let concerns = |path: &Path| path.parent() == Some(dir) || path == dir;
+        let affects = |path: &Path| path.parent() == Some(dir) || path == dir;
         let last = state.unsynced_names.iter().rposition(|change| match change {
-            NameChange::Create(path, _) | NameChange::Remove(path) => concerns(path),
-            NameChange::Rename(from, to) => concerns(from) || concerns(to),
+            NameChange::Create(path, _) | NameChange::Remove(path) => affects(path),
+            NameChange::Rename(from, to) => affects(from) || affects(to),
         });
         if let Some(last) = last {
             for change in state.unsynced_names.drain(..=last) {
@@ -619,19 +626,19 @@ impl Disk for SimDisk {
     }
 
     fn free_bytes(&self, _path: &Path) -> io::Result<u64> {
-        let state = self.working()?;
+        let state = self.usable_state()?;
         Ok(state
             .capacity_bytes
             .map_or(u64::MAX, |capacity| capacity.saturating_sub(state.used_bytes())))
     }
 
     fn total_bytes(&self, _path: &Path) -> io::Result<u64> {
-        Ok(self.working()?.capacity_bytes.unwrap_or(u64::MAX))
+        Ok(self.usable_state()?.capacity_bytes.unwrap_or(u64::MAX))
     }
 
     fn lock(&self, path: &Path) -> io::Result<LockGuard> {
-        drop(self.open(path, OpenHow::CreateOrWrite)?);
-        let mut state = self.working()?;
+        drop(self.open(path, OpenMode::CreateOrWrite)?);
+        let mut state = self.usable_state()?;
         if !state.locked.insert(path.to_owned()) {
             return Err(io::ErrorKind::WouldBlock.into());
         }

@@ -10,17 +10,17 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 ///
 /// # Errors
 /// `InvalidData` for UTF-32.
-pub fn encoding_of(beginning: &[u8]) -> io::Result<Option<(&'static Encoding, usize)>> {
-    if beginning.starts_with(b"\xff\xfe\0\0") || beginning.starts_with(b"\0\0\xfe\xff") {
-        return Err(unreadable("it is saved as UTF-32"));
+pub fn detect_encoding(prefix: &[u8]) -> io::Result<Option<(&'static Encoding, usize)>> {
+    if prefix.starts_with(b"\xff\xfe\0\0") || prefix.starts_with(b"\0\0\xfe\xff") {
+        return Err(encoding_error("it is saved as UTF-32"));
     }
     // Without a mark UTF-16 shows by the zero beside each Latin letter.
     let is_letter = |unit: u16| matches!(unit, 9 | 10 | 13 | 0x20..=0x7e | 0xa0..=0xff);
-    let units = beginning.as_chunks().0;
+    let units = prefix.as_chunks().0;
     let reads_as = |read: fn([u8; 2]) -> u16| {
         3 <= units.len() && units.iter().take(8).all(|unit| is_letter(read(*unit)))
     };
-    Ok(Encoding::for_bom(beginning)
+    Ok(Encoding::for_bom(prefix)
         .or_else(|| reads_as(u16::from_le_bytes).then_some((UTF_16LE, 0)))
         .or_else(|| reads_as(u16::from_be_bytes).then_some((UTF_16BE, 0))))
 }
@@ -29,34 +29,34 @@ pub fn encoding_of(beginning: &[u8]) -> io::Result<Option<(&'static Encoding, us
 ///
 /// # Errors
 /// `InvalidData` with the cause.
-pub fn text_of(bytes: &[u8]) -> io::Result<String> {
-    let text: String = match encoding_of(bytes)? {
-        Some((encoding, mark)) if encoding != UTF_8 => encoding
-            .decode_without_bom_handling_and_without_replacement(&bytes[mark..])
-            .ok_or_else(|| unreadable("it begins as UTF-16 and does not go on so"))?
+pub fn decode_text(bytes: &[u8]) -> io::Result<String> {
+    let text: String = match detect_encoding(bytes)? {
+        Some((encoding, bom_len)) if encoding != UTF_8 => encoding
+            .decode_without_bom_handling_and_without_replacement(&bytes[bom_len..])
+            .ok_or_else(|| encoding_error("it begins as UTF-16 and does not go on so"))?
             .into(),
         // Line by line: a file may be put together of several, or have been through several editors.
         _ => bytes
             .split_inclusive(|byte| matches!(byte, b'\n' | b'\r'))
-            .map(line_of)
+            .map(decode_line)
             .collect(),
     };
     match text.contains('\0') {
-        true => Err(unreadable(
+        true => Err(encoding_error(
             "it has zero bytes: it is no text, or is UTF-16 in parts or without a byte order mark",
         )),
         false => Ok(text),
     }
 }
 
-fn line_of(bytes: &[u8]) -> std::borrow::Cow<'_, str> {
+fn decode_line(bytes: &[u8]) -> std::borrow::Cow<'_, str> {
     let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
     // Latin-1, with the letters that Windows adds to it.
     str::from_utf8(bytes).map_or_else(|_| WINDOWS_1252.decode_without_bom_handling(bytes).0, Into::into)
 }
 
-fn unreadable(why: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("{why}; save it as UTF-8"))
+fn encoding_error(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("{reason}; save it as UTF-8"))
 }
 
 #[cfg(test)]
@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn each_line_is_read_as_it_was_saved() {
         let mixed = b"# Gr\xf6\xdfe, 5 \x80\r\nrack=Z\xc3\xbcrich\n\xef\xbb\xbfb=c";
-        assert_eq!(text_of(mixed).unwrap(), "# Größe, 5 €\r\nrack=Zürich\nb=c");
+        assert_eq!(decode_text(mixed).unwrap(), "# Größe, 5 €\r\nrack=Zürich\nb=c");
     }
 
     #[test]
@@ -79,18 +79,21 @@ mod tests {
             // What `>>` of PowerShell makes of a file.
             (b"node.id=1\na\0=\0b\0", "UTF-16 in parts"),
         ] {
-            assert!(text_of(bytes).unwrap_err().to_string().contains(name), "{name}");
+            assert!(
+                decode_text(bytes).unwrap_err().to_string().contains(name),
+                "{name}"
+            );
         }
     }
 
     proptest! {
         #[test]
-        fn a_text_reads_back_from_each_form_of_unicode(text in "[a-z#ü ]{8}[^\0\u{feff}]*", mark in "\u{feff}?") {
-            let saved = format!("{mark}{text}");
-            prop_assert_eq!(&text_of(saved.as_bytes()).unwrap(), &text);
+        fn a_text_reads_back_from_each_form_of_unicode(text in "[a-z#ü ]{8}[^\0\u{feff}]*", bom_len in "\u{feff}?") {
+            let saved = format!("{bom_len}{text}");
+            prop_assert_eq!(&decode_text(saved.as_bytes()).unwrap(), &text);
             for order in [u16::to_le_bytes, u16::to_be_bytes] {
                 let bytes: Vec<u8> = saved.encode_utf16().flat_map(order).collect();
-                prop_assert_eq!(&text_of(&bytes).unwrap(), &text);
+                prop_assert_eq!(&decode_text(&bytes).unwrap(), &text);
             }
         }
     }

@@ -4,9 +4,9 @@ use std::io::{ErrorKind, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use host::{Disk, EntryKind, File, OpenHow, OsDisk, SimDisk, SyncFault, WallMs, replace_file};
+use host::{Disk, EntryKind, File, OpenMode, OsDisk, SimDisk, SyncFault, WallMs, replace_file};
 
-fn each_disk(check: impl Fn(&dyn Disk, PathBuf)) {
+fn for_each_disk(check: impl Fn(&dyn Disk, PathBuf)) {
     let real = tempfile::tempdir().unwrap();
     check(&OsDisk, real.path().to_owned());
     let simulated = SimDisk::new();
@@ -16,8 +16,8 @@ fn each_disk(check: impl Fn(&dyn Disk, PathBuf)) {
 
 #[test]
 fn what_is_written_by_position_is_read_by_position() {
-    each_disk(|disk, dir| {
-        let file = disk.open(&dir.join("a"), OpenHow::CreateNew).unwrap();
+    for_each_disk(|disk, dir| {
+        let file = disk.open(&dir.join("a"), OpenMode::CreateNew).unwrap();
         file.write_at(b"hello", 2).unwrap();
         file.write_vectored_at(&[IoSlice::new(b"wor"), IoSlice::new(b"ld")], 7)
             .unwrap();
@@ -38,30 +38,30 @@ fn what_is_written_by_position_is_read_by_position() {
 
 #[test]
 fn opening_respects_what_exists() {
-    each_disk(|disk, dir| {
+    for_each_disk(|disk, dir| {
         let path = dir.join("a");
         assert_eq!(
-            disk.open(&path, OpenHow::Read).unwrap_err().kind(),
+            disk.open(&path, OpenMode::Read).unwrap_err().kind(),
             ErrorKind::NotFound
         );
         assert_eq!(
-            disk.open(&path, OpenHow::Write).unwrap_err().kind(),
+            disk.open(&path, OpenMode::Write).unwrap_err().kind(),
             ErrorKind::NotFound
         );
-        disk.open(&path, OpenHow::CreateNew)
+        disk.open(&path, OpenMode::CreateNew)
             .unwrap()
             .write_at(b"x", 0)
             .unwrap();
         assert_eq!(
-            disk.open(&path, OpenHow::CreateNew).unwrap_err().kind(),
+            disk.open(&path, OpenMode::CreateNew).unwrap_err().kind(),
             ErrorKind::AlreadyExists
         );
         assert_eq!(
-            disk.open(&path, OpenHow::CreateOrWrite).unwrap().len().unwrap(),
+            disk.open(&path, OpenMode::CreateOrWrite).unwrap().len().unwrap(),
             1
         );
         assert!(
-            disk.open(&path, OpenHow::Read)
+            disk.open(&path, OpenMode::Read)
                 .unwrap()
                 .write_at(b"y", 0)
                 .is_err()
@@ -71,13 +71,13 @@ fn opening_respects_what_exists() {
 
 #[test]
 fn a_directory_lists_its_own_names_sorted() {
-    each_disk(|disk, dir| {
+    for_each_disk(|disk, dir| {
         disk.create_dir_all(&dir.join("b/c")).unwrap();
-        disk.open(&dir.join("a"), OpenHow::CreateNew)
+        disk.open(&dir.join("a"), OpenMode::CreateNew)
             .unwrap()
             .write_at(b"xyz", 0)
             .unwrap();
-        disk.open(&dir.join("b/inner"), OpenHow::CreateNew).unwrap();
+        disk.open(&dir.join("b/inner"), OpenMode::CreateNew).unwrap();
 
         let names: Vec<_> = disk
             .list(&dir)
@@ -97,9 +97,9 @@ fn a_directory_lists_its_own_names_sorted() {
 
 #[test]
 fn renaming_a_directory_takes_its_files_along_and_removing_it_too() {
-    each_disk(|disk, dir| {
+    for_each_disk(|disk, dir| {
         disk.create_dir_all(&dir.join("old")).unwrap();
-        let open = disk.open(&dir.join("old/f"), OpenHow::CreateNew).unwrap();
+        let open = disk.open(&dir.join("old/f"), OpenMode::CreateNew).unwrap();
         open.write_at(b"1", 0).unwrap();
         disk.rename(&dir.join("old"), &dir.join("new")).unwrap();
         assert_eq!(disk.read_file(&dir.join("new/f"), 10).unwrap(), b"1");
@@ -114,7 +114,7 @@ fn renaming_a_directory_takes_its_files_along_and_removing_it_too() {
 
 #[test]
 fn a_lock_excludes_until_it_is_dropped() {
-    each_disk(|disk, dir| {
+    for_each_disk(|disk, dir| {
         let path = dir.join(".lock");
         let held = disk.lock(&path).unwrap();
         assert_eq!(disk.lock(&path).unwrap_err().kind(), ErrorKind::WouldBlock);
@@ -125,7 +125,7 @@ fn a_lock_excludes_until_it_is_dropped() {
 
 #[test]
 fn a_replaced_file_has_the_new_contents_and_leaves_no_other_name() {
-    each_disk(|disk, dir| {
+    for_each_disk(|disk, dir| {
         let path = dir.join("checkpoint");
         replace_file(disk, &path, b"first, and longer").unwrap();
         replace_file(disk, &path, b"second").unwrap();
@@ -145,7 +145,7 @@ fn a_crash_keeps_what_was_synced_and_at_most_a_prefix_of_the_rest() {
     for seed in 0..64 {
         let disk = SimDisk::new();
         disk.create_dir_all(Path::new("/d")).unwrap();
-        let file = disk.open(Path::new("/d/f"), OpenHow::CreateNew).unwrap();
+        let file = disk.open(Path::new("/d/f"), OpenMode::CreateNew).unwrap();
         file.write_at(b"synced", 0).unwrap();
         file.sync_data().unwrap();
         disk.sync_dir(Path::new("/")).unwrap_err();
@@ -174,7 +174,7 @@ fn a_replacement_survives_any_crash_as_old_or_new() {
         let disk = SimDisk::new();
         disk.create_dir_all(Path::new("/d")).unwrap();
         replace_file(&disk, Path::new("/d/c"), b"old").unwrap();
-        let torn = disk.open(Path::new("/d/c.tmp"), OpenHow::CreateNew).unwrap();
+        let torn = disk.open(Path::new("/d/c.tmp"), OpenMode::CreateNew).unwrap();
         torn.write_at(b"new", 0).unwrap();
         disk.rename(Path::new("/d/c.tmp"), Path::new("/d/other")).unwrap();
         disk.crash(seed);
@@ -189,7 +189,7 @@ fn a_new_name_is_lost_unless_its_directory_was_synced() {
         let disk = SimDisk::new();
         disk.create_dir_all(Path::new("/d")).unwrap();
         disk.sync_dir(Path::new("/d")).unwrap();
-        let file = disk.open(Path::new("/d/f"), OpenHow::CreateNew).unwrap();
+        let file = disk.open(Path::new("/d/f"), OpenMode::CreateNew).unwrap();
         file.sync_data().unwrap();
         disk.crash(*seed);
         disk.exists(Path::new("/d/f")).unwrap()
@@ -202,7 +202,7 @@ fn a_new_name_is_lost_unless_its_directory_was_synced() {
 fn a_full_disk_takes_a_prefix_and_recovers_when_space_is_there() {
     let disk = SimDisk::new();
     disk.create_dir_all(Path::new("/d")).unwrap();
-    let file = disk.open(Path::new("/d/f"), OpenHow::CreateNew).unwrap();
+    let file = disk.open(Path::new("/d/f"), OpenMode::CreateNew).unwrap();
     disk.set_capacity(Some(4));
 
     assert_eq!(
@@ -219,7 +219,7 @@ fn a_full_disk_takes_a_prefix_and_recovers_when_space_is_there() {
 /// A new file in a directory that is durable.
 fn file(disk: &SimDisk) -> Arc<dyn File> {
     disk.create_dir_all(Path::new("/d")).unwrap();
-    let file = disk.open(Path::new("/d/f"), OpenHow::CreateNew).unwrap();
+    let file = disk.open(Path::new("/d/f"), OpenMode::CreateNew).unwrap();
     disk.sync_dir(Path::new("/d")).unwrap();
     file
 }
@@ -257,7 +257,7 @@ fn what_a_failed_sync_left_behind_is_read_until_the_power_fails_and_no_later_syn
         written.sync_data().unwrap();
         drop(written);
 
-        let again = disk.open(Path::new("/d/f"), OpenHow::Write).unwrap();
+        let again = disk.open(Path::new("/d/f"), OpenMode::Write).unwrap();
         assert_eq!(read(&disk), b"new, and longer");
         again.sync_data().unwrap();
         disk.crash(seed);
@@ -289,16 +289,16 @@ fn what_is_written_again_after_a_failed_sync_is_saved_with_all_of_its_page_and_n
 fn writes_that_failed_in_the_background_are_told_once_to_each_who_may_not_know() {
     let disk = SimDisk::new();
     let (first, path) = (file(&disk), Path::new("/d/f"));
-    let second = disk.open(path, OpenHow::Write).unwrap();
+    let second = disk.open(path, OpenMode::Write).unwrap();
     first.write_at(b"gone", 0).unwrap();
     disk.fail_writeback();
-    let opened_later = disk.open(path, OpenHow::Write).unwrap();
+    let opened_later = disk.open(path, OpenMode::Write).unwrap();
 
     for handle in [&first, &second, &opened_later] {
         handle.sync_data().unwrap_err();
         handle.sync_data().unwrap();
     }
-    disk.open(path, OpenHow::Write).unwrap().sync_data().unwrap();
+    disk.open(path, OpenMode::Write).unwrap().sync_data().unwrap();
     disk.crash(0);
     assert_eq!(read(&disk), [0; 4]);
 }
@@ -311,7 +311,7 @@ fn what_nobody_heard_of_is_told_to_whoever_opens_the_file_next() {
     disk.fail_writeback();
     drop(written);
 
-    let open = || disk.open(Path::new("/d/f"), OpenHow::Write).unwrap();
+    let open = || disk.open(Path::new("/d/f"), OpenMode::Write).unwrap();
     let (next, other) = (open(), open());
     next.sync_data().unwrap_err();
     other.sync_data().unwrap_err();
@@ -355,7 +355,7 @@ fn a_removed_file_takes_room_until_nobody_has_it_open() {
     first.write_at(b"1234", 0).unwrap();
     disk.set_capacity(Some(4));
     disk.remove_file(path).unwrap();
-    let second = disk.open(path, OpenHow::CreateNew).unwrap();
+    let second = disk.open(path, OpenMode::CreateNew).unwrap();
     assert_eq!(
         second.write_at(b"5", 0).unwrap_err().kind(),
         ErrorKind::StorageFull
@@ -371,17 +371,17 @@ fn without_room_for_names_nothing_is_created_and_what_is_there_can_be_replaced()
     drop(file(&disk));
     let [there, new] = ["/d/f", "/d/g"].map(Path::new);
     let full = |done: std::io::Result<()>| assert_eq!(done.unwrap_err().kind(), ErrorKind::StorageFull);
-    disk.open(Path::new("/d/h"), OpenHow::CreateNew).unwrap();
-    disk.set_names_full(true);
-    full(disk.open(new, OpenHow::CreateOrWrite).map(drop));
+    disk.open(Path::new("/d/h"), OpenMode::CreateNew).unwrap();
+    disk.set_inodes_exhausted(true);
+    full(disk.open(new, OpenMode::CreateOrWrite).map(drop));
     full(disk.create_dir_all(Path::new("/d/e")));
     full(disk.rename(there, new));
-    disk.open(there, OpenHow::CreateOrWrite).unwrap();
+    disk.open(there, OpenMode::CreateOrWrite).unwrap();
     disk.create_dir_all(Path::new("/d")).unwrap();
     disk.rename(Path::new("/d/h"), there).unwrap();
     disk.remove_file(there).unwrap();
-    disk.set_names_full(false);
-    disk.open(new, OpenHow::CreateNew).unwrap();
+    disk.set_inodes_exhausted(false);
+    disk.open(new, OpenMode::CreateNew).unwrap();
 }
 
 #[test]
@@ -394,7 +394,7 @@ fn a_broken_device_answers_nothing_and_loses_nothing() {
     file.write_at(b"x", 0).unwrap_err();
     file.sync_data().unwrap_err();
     disk.list(Path::new("/d")).unwrap_err();
-    disk.open(Path::new("/d/f"), OpenHow::Read).unwrap_err();
+    disk.open(Path::new("/d/f"), OpenMode::Read).unwrap_err();
     disk.set_broken(false);
     assert_eq!(read(&disk), b"there");
 }
@@ -404,7 +404,7 @@ fn a_flipped_bit_is_seen_before_and_after_a_crash() {
     let disk = SimDisk::new();
     disk.create_dir_all(Path::new("/d")).unwrap();
     disk.set_wall(WallMs(77));
-    let file = disk.open(Path::new("/d/f"), OpenHow::CreateNew).unwrap();
+    let file = disk.open(Path::new("/d/f"), OpenMode::CreateNew).unwrap();
     file.write_at(&[0, 0], 0).unwrap();
     file.sync_all().unwrap();
     disk.sync_dir(Path::new("/d")).unwrap();
@@ -425,7 +425,7 @@ fn a_bit_that_is_flipped_before_the_sync_is_flipped_after_a_crash_that_kept_the_
     for seed in 0..20 {
         let disk = SimDisk::new();
         disk.create_dir_all(Path::new("/d")).unwrap();
-        let file = disk.open(Path::new("/d/f"), OpenHow::CreateNew).unwrap();
+        let file = disk.open(Path::new("/d/f"), OpenMode::CreateNew).unwrap();
         disk.sync_dir(Path::new("/d")).unwrap();
         file.write_at(&[0, 0, 0], 0).unwrap();
         disk.flip_bit(Path::new("/d/f"), 1, 0).unwrap();
@@ -442,10 +442,10 @@ fn the_next_write_to_a_file_of_a_kind_is_damaged_and_no_other() {
     let disk = SimDisk::new();
     disk.create_dir_all(Path::new("/d")).unwrap();
     let [log, index] = ["/d/f.log", "/d/f.index"].map(|name| {
-        let file = disk.open(Path::new(name), OpenHow::CreateNew);
+        let file = disk.open(Path::new(name), OpenMode::CreateNew);
         file.unwrap()
     });
-    disk.damage_next_write(".log", 3);
+    disk.corrupt_next_write(".log", 3);
     index.write_at(&[7, 7], 0).unwrap();
     log.write_at(&[7, 7], 0).unwrap();
     log.write_at(&[7, 7], 2).unwrap();

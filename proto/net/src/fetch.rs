@@ -47,9 +47,9 @@ async fn from_file(path: &str) -> Fetched {
     }
     let path = percent_decode_str(path).decode_utf8();
     let path = PathBuf::from(&*path.map_err(|_| "the name of the file is no UTF-8")?);
-    let read = spawn_blocking(move || host::read_marked(&path, BYTES_MAX as u64)).await;
+    let read = spawn_blocking(move || host::read_with_stamp(&path, BYTES_MAX as u64)).await;
     let read = read.map_err(io::Error::from).flatten();
-    read.and_then(|(content, _)| host::text_of(&content))
+    read.and_then(|(content, _)| host::decode_text(&content))
         .map(Into::into)
         .map_err(|error| error.to_string())
 }

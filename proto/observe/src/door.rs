@@ -5,7 +5,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use host::{Clock as _, OsClock, Room, room_behind};
+use host::{Clock as _, FdHeadroom, OsClock, fd_headroom};
 use ids::Moment;
 use net::Listener;
 use tokio::net::TcpStream;
@@ -39,11 +39,11 @@ impl Door {
 
     /// The next connection, and how much room it leaves. Where the reserve has begun, the caller lets in only those it
     /// cannot do without, and says so with [`Self::runs_short`].
-    pub async fn next(&mut self) -> (TcpStream, SocketAddr, Room) {
+    pub async fn next(&mut self) -> (TcpStream, SocketAddr, FdHeadroom) {
         loop {
             match self.listener.accept().await {
                 Ok((stream, peer)) => {
-                    let room = room_behind(&stream);
+                    let room = fd_headroom(&stream);
                     return (stream, peer, room);
                 }
                 Err(error) => {

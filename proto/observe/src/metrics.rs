@@ -152,7 +152,7 @@ impl Metrics {
 
 /// Under the names that every Prometheus client uses, and Kafka for its disks.
 fn of_process(gathered: &mut Gathered) {
-    let Ok(usage) = host::usage_of_this_process() else {
+    let Ok(usage) = host::process_usage() else {
         return;
     };
     let rows = [
@@ -165,7 +165,7 @@ fn of_process(gathered: &mut Gathered) {
         (
             "process_max_fds",
             "Descriptors that may be open.",
-            usage.open_files_max as f64,
+            usage.max_open_files as f64,
         ),
         ("process_threads", "Threads.", usage.threads as f64),
     ];

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hasher};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use host::FileMark;
+use host::FileStamp;
 use metadata::config::{Store, StoreType, TlsSettings};
 
 use crate::error::{Place, Purpose, TlsError};
@@ -17,7 +17,7 @@ const BYTES_MAX: u64 = 16 << 20;
 /// A key store may be a folder with these, as Kubernetes mounts a Secret of the type `kubernetes.io/tls`.
 const OF_A_SECRET: [&str; 2] = ["tls.key", "tls.crt"];
 
-type Marks = Vec<(PathBuf, FileMark)>;
+type Marks = Vec<(PathBuf, FileStamp)>;
 type Read<T> = fn(&Place, StoreType, &[u8], &Passwords) -> Result<T, TlsError>;
 
 /// A store that may be replaced, and what is made of it.
@@ -104,8 +104,9 @@ impl<T> Source<T> {
         let Store::File { path, store_type, .. } = &self.store else {
             return;
         };
-        let is_still =
-            |(path, before): &(PathBuf, FileMark)| FileMark::of(path).is_ok_and(|mark| mark.is_still(before));
+        let is_still = |(path, before): &(PathBuf, FileStamp)| {
+            FileStamp::for_path(path).is_ok_and(|mark| mark.is_unchanged_since(before))
+        };
         if self
             .marks
             .as_ref()
@@ -145,7 +146,7 @@ impl<T> fmt::Debug for Source<T> {
 
 /// All that a store holds, and the state of each file that it was read from.
 fn content(path: &Path, purpose: Purpose) -> io::Result<(Vec<u8>, Marks)> {
-    match host::read_marked(path, BYTES_MAX) {
+    match host::read_with_stamp(path, BYTES_MAX) {
         Err(error) if error.kind() == io::ErrorKind::IsADirectory && purpose == Purpose::Key => {}
         read => return read.map(|(bytes, mark)| (bytes, vec![(path.to_owned(), mark)])),
     }
@@ -157,7 +158,7 @@ fn content(path: &Path, purpose: Purpose) -> io::Result<(Vec<u8>, Marks)> {
                 "a directory must hold tls.key and tls.crt; {name}: {error}"
             ))
         };
-        let (bytes, mark) = host::read_marked(&file, BYTES_MAX).map_err(missing)?;
+        let (bytes, mark) = host::read_with_stamp(&file, BYTES_MAX).map_err(missing)?;
         all.extend(bytes);
         all.push(b'\n');
         marks.push((file, mark));

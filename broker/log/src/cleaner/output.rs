@@ -164,7 +164,7 @@ impl Output {
         file.write_at(&self.buffer, end - self.buffer.len() as u64)
             .map_err(LogFault::io("write to", path))?;
         if WRITTEN_BACK_BYTES <= end - self.written_back {
-            file.begin_writeback(self.written_back, end - self.written_back);
+            file.start_writeback(self.written_back, end - self.written_back);
             self.written_back = end;
         }
         let written = self.buffer.len();

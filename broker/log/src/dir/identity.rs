@@ -81,7 +81,7 @@ pub(super) fn read(host: &LogHost, path: &Path) -> Result<Option<DirIdentity>, L
         path: file.clone(),
         what,
     };
-    let text = host::text_of(&bytes).map_err(|error| unreadable(error.to_string()))?;
+    let text = host::decode_text(&bytes).map_err(|error| unreadable(error.to_string()))?;
     let meta = MetaProperties::parse(&text).map_err(|error| unreadable(error.to_string()))?;
     Ok(Some(DirIdentity {
         cluster_id: meta

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use host::{File, OpenHow};
+use host::{File, OpenMode};
 
 use super::view::{ReadView, Snapshot};
 use super::{Identity, Log, SmallFiles, Unsynced};
@@ -149,10 +149,10 @@ impl LogCopy {
         if free < piece.len() as u64 + self.size_bytes().min(ROOM_LEFT_BYTES) {
             return Err(LogFault::DiskFull { path });
         }
-        let file = self.host.disk.open(&path, OpenHow::CreateOrWrite);
+        let file = self.host.disk.open(&path, OpenMode::CreateOrWrite);
         let file = file.map_err(LogFault::io("open", &path))?;
         (file.write_at(&piece, from.into())).map_err(LogFault::io("write to", &path))?;
-        file.begin_writeback(from.into(), piece.len() as u64);
+        file.start_writeback(from.into(), piece.len() as u64);
         Ok(file)
     }
 
@@ -179,7 +179,7 @@ impl LogCopy {
     fn save(&self, name: &str, bytes: &[u8]) -> Result<(), LogFault> {
         let path = self.dir.join(name);
         let write = || {
-            let file = self.host.disk.open(&path, OpenHow::CreateOrWrite)?;
+            let file = self.host.disk.open(&path, OpenMode::CreateOrWrite)?;
             file.set_len(0)?;
             file.write_at(bytes, 0)?;
             file.sync_data()

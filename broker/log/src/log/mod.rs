@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
-use host::{OpenHow, WallMs};
+use host::{OpenMode, WallMs};
 
 use self::cleanliness::Cleanliness;
 use self::syncs::{Syncs, Unsynced};
@@ -189,7 +189,7 @@ impl Log {
             self.rewrite_small_file(path.clone())?;
         }
         let disk = &*self.host.disk;
-        match disk.open(&path, OpenHow::Write) {
+        match disk.open(&path, OpenMode::Write) {
             // Of a directory that an earlier version of this program, or somebody else, made.
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
             opened => opened

@@ -106,7 +106,7 @@ fn write_again(segment: &Segment, from: Offset) -> Result<(), LogFault> {
         piece.resize(PIECE_BYTES.min(size - at) as usize, 0);
         file.read_exact_at(&mut piece, at)
             .map_err(LogFault::io("read", path))?;
-        file.forget_cached(at, PIECE_BYTES)
+        file.evict_page_cache(at, PIECE_BYTES)
             .and_then(|()| file.write_at(&piece, at))
             .map_err(LogFault::io("write again", path))?;
         at += piece.len() as u64;

@@ -6,7 +6,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use host::{Disk, OpenHow};
+use host::{Disk, OpenMode};
 
 use super::epochs_file::write_epochs;
 use super::{Identity, Log, SmallFiles};
@@ -87,10 +87,10 @@ impl Log {
             read => read.map_err(LogFault::io("read", &path))?,
         };
         let file = disk
-            .open(&path, OpenHow::Write)
+            .open(&path, OpenMode::Write)
             .map_err(LogFault::io("open", &path))?;
         // A length of zero means the whole file.
-        file.forget_cached(0, 0)
+        file.evict_page_cache(0, 0)
             .and_then(|()| file.write_at(&bytes, 0))
             .map_err(LogFault::io("write again", &path))?;
         self.note_unsynced(path);

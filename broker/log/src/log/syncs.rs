@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use host::{Disk, File, OpenHow};
+use host::{Disk, File, OpenMode};
 
 use crate::errors::LogFault;
 
@@ -126,7 +126,7 @@ impl Syncs {
         }
         files.handles.clear();
         for path in &files.paths {
-            match disk.open(path, OpenHow::Write) {
+            match disk.open(path, OpenMode::Write) {
                 // Retention or a truncation has removed the file.
                 Err(e) if e.kind() == io::ErrorKind::NotFound => {}
                 opened => {

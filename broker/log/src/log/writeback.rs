@@ -24,7 +24,7 @@ impl Writeback {
     /// Has the system begin with it. Blocks while the disk has too much to do.
     pub fn begin(&self) {
         self.file
-            .begin_writeback(self.from.into(), (self.upto - self.from).into());
+            .start_writeback(self.from.into(), (self.upto - self.from).into());
     }
 }
 

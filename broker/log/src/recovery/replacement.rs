@@ -12,7 +12,7 @@
 
 use std::path::{Path, PathBuf};
 
-use host::{OpenHow, PathEntry};
+use host::{DirEntry, OpenMode};
 
 use crate::errors::LogFault;
 use crate::files::{CLEANED, LogHost, SWAP, file_name, remove_if_there};
@@ -23,7 +23,7 @@ use ids::Offset;
 pub(super) fn settle(
     host: &LogHost,
     dir: &Path,
-    entries: &[PathEntry],
+    entries: &[DirEntry],
 ) -> Result<Option<Vec<PathBuf>>, LogFault> {
     let names = |suffix: &'static str| {
         let named = entries.iter().map(|entry| entry.name.as_str());
@@ -82,7 +82,7 @@ fn base_of(name: &str) -> Option<Offset> {
 fn end_of(host: &LogHost, path: &Path, base: Offset) -> Result<Option<Offset>, LogFault> {
     let file = host
         .disk
-        .open(path, OpenHow::Read)
+        .open(path, OpenMode::Read)
         .map_err(LogFault::io("open", path))?;
     let size = file.len().map_err(LogFault::io("read", path))?;
     Scanner::new(file, path.to_owned(), 0, size, ReadAhead::Little).end(base)
@@ -91,7 +91,7 @@ fn end_of(host: &LogHost, path: &Path, base: Offset) -> Result<Option<Offset>, L
 fn remove_old(
     host: &LogHost,
     dir: &Path,
-    entries: &[PathEntry],
+    entries: &[DirEntry],
     from: Offset,
     to: Offset,
 ) -> Result<(), LogFault> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use host::{Change, SimDisk};
+use host::{DiskOp, SimDisk};
 use partition_log::{Log, LogConfig, Opening};
 
 use crate::laws::{Step, Writer, assert_says_the_same};
@@ -62,9 +62,9 @@ fn a_kill_or_a_power_loss_at_any_change_of_a_cleaning_costs_nothing() {
             let (disk, mut log, twin) = dirty();
             log.configure(config(segment_bytes));
             let (end, cleaning) = (log.log_end().0, begin(&mut log, after(RETENTION_MS)).unwrap());
-            disk.stop_after(changes);
+            disk.fail_after(changes);
             drop((finish(&mut log, cleaning), log));
-            let Some(change) = disk.go_on() else { break };
+            let Some(change) = disk.resume() else { break };
             met.insert(change);
             if changes % 3 != 0 {
                 disk.crash(changes.into());
@@ -76,11 +76,11 @@ fn a_kill_or_a_power_loss_at_any_change_of_a_cleaning_costs_nothing() {
     assert_eq!(
         Vec::from_iter(met),
         [
-            Change::Create,
-            Change::Write,
-            Change::Sync,
-            Change::Rename,
-            Change::Remove
+            DiskOp::Create,
+            DiskOp::Write,
+            DiskOp::Sync,
+            DiskOp::Rename,
+            DiskOp::Remove
         ]
     );
 }

@@ -86,11 +86,11 @@ fn an_end_at_any_change_of_a_move_leaves_the_log_in_one_place_or_a_whole_copy_th
     for changes in 0.. {
         let (disk, mut log, twin) = dirty();
         let (mut dirs, host) = (directories(&disk), host_on(disk.clone()));
-        disk.stop_after(changes);
+        disk.fail_after(changes);
         let moved =
             begun(&disk, &dirs[1]).and_then(|(place, copy)| completed(&mut log, &mut dirs, &place, copy));
         drop((moved, log, dirs));
-        if disk.go_on().is_none() {
+        if disk.resume().is_none() {
             break;
         }
         disk.crash(changes.into());

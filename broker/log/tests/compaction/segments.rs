@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use host::{Disk, OpenHow, WallMs};
+use host::{Disk, OpenMode, WallMs};
 use ids::{LeaderEpoch, Offset};
 use partition_log::{CleaningStop, CleanupPolicy, LogConfig, LogFault, Tombstones};
 use wire::batch::BatchBuilder;
@@ -28,7 +28,7 @@ fn small_segments_become_one_with_the_time_of_the_last() {
         ["00000000000000000000.log", "00000000000000000003.log"]
     );
     assert_eq!(files(&disk, ".snapshot"), ["00000000000000000003.snapshot"]);
-    let first = disk.open(&dir().join("00000000000000000000.log"), OpenHow::Read);
+    let first = disk.open(&dir().join("00000000000000000000.log"), OpenMode::Read);
     assert_eq!(first.unwrap().modified().unwrap(), WallMs(3));
     assert_eq!(
         log.view()

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use host::{Disk, File, LockGuard, OpenHow, PathEntry, SimDisk, WallMs};
+use host::{DirEntry, Disk, File, LockGuard, OpenMode, SimDisk, WallMs};
 
 /// ENFILE and ENOMEM, as Linux numbers them.
 const NO_DESCRIPTOR: i32 = 23;
@@ -106,7 +106,7 @@ impl File for ShortFile {
 }
 
 impl Disk for ShortDisk {
-    fn open(&self, path: &Path, how: OpenHow) -> io::Result<Arc<dyn File>> {
+    fn open(&self, path: &Path, how: OpenMode) -> io::Result<Arc<dyn File>> {
         self.asked(NO_DESCRIPTOR)?;
         let (file, disk) = (self.disk.open(path, how)?, self.clone());
         Ok(Arc::new(ShortFile { file, disk }))
@@ -126,7 +126,7 @@ impl Disk for ShortDisk {
         self.disk.remove_dir_all(path)
     }
 
-    fn list(&self, dir: &Path) -> io::Result<Vec<PathEntry>> {
+    fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
         self.asked(NO_DESCRIPTOR)?;
         self.disk.list(dir)
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use broker_core::lanes::Action;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica::Serving;
-use host::{Disk, OpenHow, SimDisk};
+use host::{Disk, OpenMode, SimDisk};
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch};
 use metadata::image::Image;
 use partition_log::LogFault;
@@ -114,7 +114,7 @@ fn what_is_appended_to_a_log_that_lost_its_tail_is_not_trusted_by_a_recovery_poi
     let disk = follower.killed();
     let log = disk.open(
         std::path::Path::new("/logs/orders-0/00000000000000000000.log"),
-        OpenHow::Write,
+        OpenMode::Write,
     );
     log.unwrap().set_len(3 * batch(0, b'a').len() as u64).unwrap();
     disk.set_capacity(Some(0));
@@ -160,7 +160,7 @@ fn what_is_appended_to_a_log_that_lost_its_tail_and_took_long_to_recover_is_not_
     let newest = segments.pop().unwrap();
     let end = newest.trim_end_matches(".log").parse::<i64>().unwrap() + 9;
     assert!((9..12_000).contains(&end), "it is the second one: {newest}");
-    let log = disk.open(&dir.join(newest), OpenHow::Write).unwrap();
+    let log = disk.open(&dir.join(newest), OpenMode::Write).unwrap();
     log.set_len(3 * batch(0, b'a').len() as u64).unwrap();
     disk.set_capacity(Some(0));
 

@@ -67,7 +67,7 @@ async fn one(args: &RunArgs, style: Style) -> Result<(), Failure> {
     };
     let brokers = match (args.metrics.is_empty(), args.pids.is_empty()) {
         (false, _) => Watched::Metrics(all(&args.metrics)),
-        (true, false) => Watched::Processes(all(&args.pids).into_iter().map(Process::of).collect()),
+        (true, false) => Watched::Processes(all(&args.pids).into_iter().map(Process::from_pid).collect()),
         (true, true) => Watched::listening(&load::brokers(&access).await?),
     };
     let pages = match &brokers {

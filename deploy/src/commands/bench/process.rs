@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, ToSocketAddrs as _, UdpSocket};
 use std::time::Duration;
 
-use host::{Process, listening};
+use host::{Process, listening_sockets};
 use net::http;
 
 use crate::address::Address;
@@ -37,9 +37,9 @@ impl Watched {
             .filter(|one| is_here(one))
             .map(|one| one.port)
             .collect();
-        let sockets = listening(&ports);
+        let sockets = listening_sockets(&ports);
         let mut found = Process::all();
-        found.retain(|process| !sockets.is_empty() && process.holds(&sockets));
+        found.retain(|process| !sockets.is_empty() && process.owns_any_socket(&sockets));
         Self::Processes(found)
     }
 
@@ -59,12 +59,12 @@ impl Watched {
 
 /// What this process has used.
 pub fn own() -> Option<Usage> {
-    of_process(Process::of(std::process::id()))
+    of_process(Process::from_pid(std::process::id()))
 }
 
 /// The memory of these processes together, in bytes: what they share is counted once.
 pub fn memory_together(processes: &[Process]) -> Option<u64> {
-    let shares = processes.iter().map(|process| process.share_of_memory());
+    let shares = processes.iter().map(|process| process.pss_bytes());
     shares.sum::<Option<u64>>().filter(|bytes| 0 < *bytes)
 }
 
@@ -79,7 +79,7 @@ fn is_here(address: &Address) -> bool {
 }
 
 fn of_process(process: Process) -> Option<Usage> {
-    let (time, rss_bytes) = process.spent()?;
+    let (time, rss_bytes) = process.cpu_and_memory()?;
     Some(Usage {
         cpu_seconds: time.as_secs_f64(),
         rss_bytes,
@@ -123,7 +123,10 @@ mod tests {
             host: "127.0.0.1".to_owned(),
             port,
         }]);
-        assert_eq!(watched, Watched::Processes(vec![Process::of(std::process::id())]));
+        assert_eq!(
+            watched,
+            Watched::Processes(vec![Process::from_pid(std::process::id())])
+        );
         assert!(0 < watched.usage().unwrap().rss_bytes);
     }
 

@@ -105,7 +105,7 @@ impl InCluster {
     }
 
     fn found() -> Result<Self, String> {
-        let variable = |name: &str| host::variable(name).ok_or(format!("{name} is not set"));
+        let variable = |name: &str| host::env_var(name).ok_or(format!("{name} is not set"));
         let (host, port) = (
             variable("KUBERNETES_SERVICE_HOST")?,
             variable("KUBERNETES_SERVICE_PORT")?,

@@ -84,7 +84,7 @@ pub async fn run(command: &KubernetesCommand) -> Result<(), Failure> {
         KubernetesCommand::Signal(args) => signal::run(args, &mut interrupt).await,
         KubernetesCommand::Own { volume, user } => {
             // Storage that refuses it may be writable all the same, and the node says so if it is not.
-            if let Err(error) = host::give_to(volume, *user) {
+            if let Err(error) = host::set_owner(volume, *user) {
                 tell(&format!("{} keeps its owner: {error}", volume.display()));
             }
             Ok(())

@@ -35,8 +35,8 @@ pub struct SignalArgs {
 /// Waits for the time, and does it.
 pub async fn run(args: &SignalArgs, interrupt: &mut Interrupt) -> Result<(), Failure> {
     let of_the_node = |process: Process| {
-        let (handle, launch) = (found::handle(process.id()).ok()?, process.launch()?);
-        let has = |name: &str, value: &str| launch.variables.contains(&(name.into(), value.into()));
+        let (handle, launch) = (found::handle(process.pid()).ok()?, process.launch_spec()?);
+        let has = |name: &str, value: &str| launch.env.contains(&(name.into(), value.into()));
         let is_node = PROGRAMS.iter().any(|program| launch.program.ends_with(program));
         (is_node && has("NAMESPACE", &args.namespace) && has("POD", &args.pod)).then_some(handle)
     };

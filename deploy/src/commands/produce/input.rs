@@ -80,7 +80,7 @@ fn decoded<'a>(
     let mut first = up_to(b'\n', &mut input)?;
     // A terminal says only once that its input has ended.
     let rest = input.take(if first.ends_with(b"\n") { u64::MAX } else { 0 });
-    let (shown, mark) = host::encoding_of(&first)?.unzip();
+    let (shown, mark) = host::detect_encoding(&first)?.unzip();
     if let Some(shown) = shown.filter(|shown| *shown != UTF_8) {
         // Bytes that are no text may begin alike.
         tell(&format!(

@@ -29,10 +29,10 @@ pub struct Found<'a> {
 pub fn running(plan: &Plan) -> Vec<Found<'_>> {
     let mut found: Vec<(usize, Found<'_>)> = (Process::all().into_iter())
         .filter_map(|process| {
-            let pid = process.id();
+            let pid = process.pid();
             // First, so that what is read afterwards is said of the process that it stands for.
             let handle = handle(pid).ok()?;
-            let locked = process.locked(LOCK);
+            let locked = process.locked_files(LOCK);
             let is_held = |node: &Node| {
                 locked
                     .iter()

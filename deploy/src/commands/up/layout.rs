@@ -63,7 +63,7 @@ pub fn open(args: &UpArgs) -> Result<Layout, Failure> {
     let binaries = binaries(&disk)?;
     // Options are judged before the directory is made, so that a mistake leaves nothing behind.
     let trial = Plan::new(args, dir.clone(), "unborn".to_owned()).map_err(Failure::Usage)?;
-    let warnings = trial.check(&host::environment()).map_err(Failure::Usage)?;
+    let warnings = trial.check(&host::env_vars()).map_err(Failure::Usage)?;
     let shown = dir.display().to_string();
     // Where nobody ever ran, a refusal leaves nothing behind, not even a lock.
     let lock_path = dir.join(LOCK);
@@ -125,7 +125,7 @@ fn warn(plan: &Plan, warnings: &[ConfigWarning], was_begun: bool) {
     warnings
         .iter()
         .for_each(|warning| tell(&format!("warning: {warning}")));
-    let (mut late, mut high) = (Vec::new(), plan.out_of_reach(&host::environment()));
+    let (mut late, mut high) = (Vec::new(), plan.out_of_reach(&host::env_vars()));
     if was_begun {
         late = plan.too_late();
         // What has no effect has none at all.
@@ -258,12 +258,12 @@ fn check_ports(plan: &Plan) -> Result<(), Failure> {
 
 /// Who listens at a port, where that can be seen. It may be a node that has just begun, and holds no lock yet.
 fn holders(port: u16) -> String {
-    let sockets = host::listening(&[port]);
+    let sockets = host::listening_sockets(&[port]);
     let holders = host::Process::all()
         .into_iter()
-        .filter(|process| process.holds(&sockets));
+        .filter(|process| process.owns_any_socket(&sockets));
     holders
-        .map(|process| format!(" (process {})", process.id()))
+        .map(|process| format!(" (process {})", process.pid()))
         .collect()
 }
 
@@ -284,7 +284,7 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<Cluster>, Failure>
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(broken(error.to_string())),
     };
-    let text = host::text_of(&bytes).map_err(|error| broken(error.to_string()))?;
+    let text = host::decode_text(&bytes).map_err(|error| broken(error.to_string()))?;
     let pairs = parse_properties(&text).map_err(|error| broken(error.to_string()))?;
     let value = |key: &str| {
         pairs

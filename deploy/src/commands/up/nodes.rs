@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 
-use host::{Disk, File, OpenHow, OsDisk};
+use host::{Disk, File, OpenMode, OsDisk};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::process::{Signal, pidfd_send_signal};
 use tokio::process::Command;
@@ -201,7 +201,7 @@ impl Nodes {
 
 /// In a process group of its own: Ctrl-C must reach this command only, which then stops the nodes in order.
 fn begin(node: &Node, program: &Path) -> std::io::Result<tokio::process::Child> {
-    let log = OsDisk.open(&node.log_path(), OpenHow::CreateOrWrite)?;
+    let log = OsDisk.open(&node.log_path(), OpenMode::CreateOrWrite)?;
     let mut command = Command::new(program);
     command
         .arg("--config")
@@ -236,7 +236,7 @@ fn description(status: ExitStatus) -> String {
 
 fn last_lines(log: &Path) -> Vec<String> {
     let read = || -> std::io::Result<Vec<u8>> {
-        let file = OsDisk.open(log, OpenHow::Read)?;
+        let file = OsDisk.open(log, OpenMode::Read)?;
         let end = file.len()?;
         let start = end.saturating_sub(TAIL_BYTES);
         let mut bytes = vec![0; usize::try_from(end - start).map_err(std::io::Error::other)?];

@@ -69,7 +69,7 @@ fn begun_with(plan: &Plan) -> Option<Secret> {
 
 fn text_of(path: PathBuf) -> Option<String> {
     let text = OsDisk.read_file(&path, FILE_BYTES_MAX).ok()?;
-    host::text_of(&text).ok()
+    host::decode_text(&text).ok()
 }
 
 /// What he logs in with.

@@ -10,16 +10,16 @@ use std::collections::BTreeSet;
 use crate::WallMs;
 
 /// What the kernel writes out as one.
-const PAGE: usize = 4096;
+const PAGE_SIZE: usize = 4096;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Contents {
+pub(super) struct FileContents {
     live: Vec<u8>,
     durable: Vec<u8>,
-    unsynced: Vec<Write>,
+    unsynced: Vec<PendingWrite>,
     /// Pages that the disk refused, and that nobody has written to since.
-    refused: BTreeSet<usize>,
-    errors: Errors,
+    failed_pages: BTreeSet<usize>,
+    errors: ErrSeq,
     /// How many handles are open: as long as there is one, a file without a name takes room.
     pub handles: usize,
     pub modified: WallMs,
@@ -27,22 +27,22 @@ pub(super) struct Contents {
 
 /// Which errors of a file were told, as the kernel's `errseq_t` keeps it.
 #[derive(Clone, Copy, Debug, Default)]
-struct Errors {
+struct ErrSeq {
     count: u64,
-    is_told: bool,
+    is_reported: bool,
 }
 
 #[derive(Clone, Debug)]
-enum Write {
+enum PendingWrite {
     Bytes { at: usize, bytes: Vec<u8> },
     SetLen(usize),
 }
 
-impl Write {
+impl PendingWrite {
     fn apply(&self, to: &mut Vec<u8>) {
         match self {
-            Write::SetLen(len) => to.resize(*len, 0),
-            Write::Bytes { at, bytes } => {
+            PendingWrite::SetLen(len) => to.resize(*len, 0),
+            PendingWrite::Bytes { at, bytes } => {
                 let end = at + bytes.len();
                 if to.len() < end {
                     to.resize(end, 0);
@@ -54,13 +54,13 @@ impl Write {
 
     fn pages(&self) -> std::ops::Range<usize> {
         match self {
-            Write::SetLen(_) => 0..0,
-            Write::Bytes { at, bytes } => at / PAGE..(at + bytes.len()).div_ceil(PAGE),
+            PendingWrite::SetLen(_) => 0..0,
+            PendingWrite::Bytes { at, bytes } => at / PAGE_SIZE..(at + bytes.len()).div_ceil(PAGE_SIZE),
         }
     }
 }
 
-impl Contents {
+impl FileContents {
     pub fn new(modified: WallMs) -> Self {
         Self {
             modified,
@@ -73,118 +73,119 @@ impl Contents {
     }
 
     pub fn write(&mut self, at: usize, bytes: Vec<u8>) {
-        let write = Write::Bytes { at, bytes };
+        let write = PendingWrite::Bytes { at, bytes };
         write.apply(&mut self.live);
         let pages = write.pages();
-        let refused = self.refused.range(pages.clone()).next().is_some();
+        let has_failed_page = self.failed_pages.range(pages.clone()).next().is_some();
         self.unsynced.push(write);
-        if refused {
-            self.write_again(pages);
+        if has_failed_page {
+            self.redirty_pages(pages);
         }
     }
 
     /// Whole pages are to be written out, whoever wrote what in them.
-    fn write_again(&mut self, pages: std::ops::Range<usize>) {
-        self.refused.retain(|page| !pages.contains(page));
-        let at = pages.start * PAGE;
-        let end = (pages.end * PAGE).min(self.live.len());
+    fn redirty_pages(&mut self, pages: std::ops::Range<usize>) {
+        self.failed_pages.retain(|page| !pages.contains(page));
+        let at = pages.start * PAGE_SIZE;
+        let end = (pages.end * PAGE_SIZE).min(self.live.len());
         let bytes = self.live[at..end].to_vec();
-        self.unsynced.push(Write::Bytes { at, bytes });
+        self.unsynced.push(PendingWrite::Bytes { at, bytes });
     }
 
     pub fn set_len(&mut self, to: usize) {
         let shorter = to < self.live.len();
         self.live.resize(to, 0);
-        self.unsynced.push(Write::SetLen(to));
+        self.unsynced.push(PendingWrite::SetLen(to));
         // The rest of the last page is filled with zeros, and written out with it.
-        let cut = to / PAGE;
-        if shorter && !to.is_multiple_of(PAGE) && self.refused.contains(&cut) {
-            self.write_again(cut..cut + 1);
+        let boundary = to / PAGE_SIZE;
+        if shorter && !to.is_multiple_of(PAGE_SIZE) && self.failed_pages.contains(&boundary) {
+            self.redirty_pages(boundary..boundary + 1);
         }
-        self.refused.retain(|page| page * PAGE < to);
+        self.failed_pages.retain(|page| page * PAGE_SIZE < to);
     }
 
     /// Everything becomes durable, apart from what counts as clean and never was.
-    pub fn save(&mut self) {
+    pub fn sync(&mut self) {
         self.unsynced.clear();
-        if self.refused.is_empty() {
+        if self.failed_pages.is_empty() {
             return self.durable.clone_from(&self.live);
         }
         let before = std::mem::replace(&mut self.durable, self.live.clone());
-        for page in &self.refused {
+        for page in &self.failed_pages {
             copy_page(*page, &before, &mut self.durable);
         }
     }
 
     /// The disk refuses every page that is to be written out. How long the file is, and which blocks it has, is written
     /// down elsewhere, and gets there.
-    pub fn refuse(&mut self) {
+    pub fn fail_writeback(&mut self) {
         let unsynced = std::mem::take(&mut self.unsynced);
         if unsynced.is_empty() {
             return;
         }
         let len = self.live.len();
-        let pages = unsynced.iter().flat_map(Write::pages);
-        self.refused.extend(pages.filter(|page| page * PAGE < len));
+        let pages = unsynced.iter().flat_map(PendingWrite::pages);
+        self.failed_pages
+            .extend(pages.filter(|page| page * PAGE_SIZE < len));
         // Blocks that were cut off are not the file's any more.
-        let cuts = unsynced.iter().filter_map(|write| match write {
-            Write::SetLen(to) => Some(to.next_multiple_of(PAGE)),
-            Write::Bytes { .. } => None,
+        let truncations = unsynced.iter().filter_map(|write| match write {
+            PendingWrite::SetLen(to) => Some(to.next_multiple_of(PAGE_SIZE)),
+            PendingWrite::Bytes { .. } => None,
         });
-        if let Some(cut) = cuts.min() {
-            self.durable.truncate(cut);
+        if let Some(boundary) = truncations.min() {
+            self.durable.truncate(boundary);
         }
         if self.durable.len() != len {
-            self.unsynced.push(Write::SetLen(len));
+            self.unsynced.push(PendingWrite::SetLen(len));
         }
-        if self.errors.is_told || self.errors.count == 0 {
+        if self.errors.is_reported || self.errors.count == 0 {
             self.errors.count += 1;
-            self.errors.is_told = false;
+            self.errors.is_reported = false;
         }
     }
 
     /// Which errors a handle that is opened now need not be told of.
-    pub fn known_errors(&self) -> u64 {
-        match self.errors.is_told {
+    pub fn seen_errors(&self) -> u64 {
+        match self.errors.is_reported {
             true => self.errors.count,
             false => 0,
         }
     }
 
     /// Whether there is an error that a handle does not know of; it does then.
-    pub fn tell_error(&mut self, known: &mut u64) -> bool {
-        if *known == self.errors.count {
+    pub fn report_error(&mut self, seen: &mut u64) -> bool {
+        if *seen == self.errors.count {
             return false;
         }
-        *known = self.errors.count;
-        self.errors.is_told = true;
+        *seen = self.errors.count;
+        self.errors.is_reported = true;
         true
     }
 
     /// The page cache has no room: what counts as clean is read from the disk again.
-    pub fn forget_clean_pages(&mut self) {
-        for page in std::mem::take(&mut self.refused) {
+    pub fn evict_clean_pages(&mut self) {
+        for page in std::mem::take(&mut self.failed_pages) {
             copy_page(page, &self.durable, &mut self.live);
         }
     }
 
     /// A power loss: `below` chooses how many of the unsynced writes reached the disk, and how much of the next one.
-    pub fn crash(&mut self, below: impl Fn(u64) -> u64) {
+    pub fn crash(&mut self, random_below: impl Fn(u64) -> u64) {
         let unsynced = std::mem::take(&mut self.unsynced);
-        let kept = below(unsynced.len() as u64 + 1) as usize;
+        let kept = random_below(unsynced.len() as u64 + 1) as usize;
         for write in &unsynced[..kept] {
             write.apply(&mut self.durable);
         }
-        if let Some(Write::Bytes { at, bytes }) = unsynced.get(kept)
-            && below(2) == 0
+        if let Some(PendingWrite::Bytes { at, bytes }) = unsynced.get(kept)
+            && random_below(2) == 0
         {
-            let torn = below(bytes.len() as u64 + 1) as usize;
+            let torn = random_below(bytes.len() as u64 + 1) as usize;
             let (at, bytes) = (*at, bytes[..torn].to_vec());
-            Write::Bytes { at, bytes }.apply(&mut self.durable);
+            PendingWrite::Bytes { at, bytes }.apply(&mut self.durable);
         }
         self.live.clone_from(&self.durable);
-        self.refused.clear();
-        self.errors = Errors::default();
+        self.failed_pages.clear();
+        self.errors = ErrSeq::default();
         self.handles = 0;
     }
 
@@ -198,8 +199,8 @@ impl Contents {
         self.durable.get_mut(at).into_iter().for_each(flip);
         // What is written out later is what readers see.
         for write in &mut self.unsynced {
-            if let Write::Bytes { at: begins, bytes } = write
-                && let Some(byte) = at.checked_sub(*begins).and_then(|at| bytes.get_mut(at))
+            if let PendingWrite::Bytes { at: start, bytes } = write
+                && let Some(byte) = at.checked_sub(*start).and_then(|at| bytes.get_mut(at))
             {
                 flip(byte);
             }
@@ -209,9 +210,9 @@ impl Contents {
 }
 
 /// What `from` does not have is zero.
-fn copy_page(page: usize, from: &[u8], into: &mut [u8]) {
-    let begin = page * PAGE;
-    for (at, byte) in into.iter_mut().enumerate().skip(begin).take(PAGE) {
+fn copy_page(page: usize, from: &[u8], buf: &mut [u8]) {
+    let start = page * PAGE_SIZE;
+    for (at, byte) in buf.iter_mut().enumerate().skip(start).take(PAGE_SIZE) {
         *byte = from.get(at).copied().unwrap_or(0);
     }
 }

@@ -6,29 +6,29 @@ use std::path::PathBuf;
 pub(super) type Inode = u64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Name {
+pub(super) enum NameEntry {
     Directory,
     File(Inode),
 }
 
-impl Name {
+impl NameEntry {
     pub fn inode(&self) -> Option<Inode> {
         match self {
-            Name::Directory => None,
-            Name::File(inode) => Some(*inode),
+            NameEntry::Directory => None,
+            NameEntry::File(inode) => Some(*inode),
         }
     }
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum NameChange {
-    Create(PathBuf, Name),
+    Create(PathBuf, NameEntry),
     Remove(PathBuf),
     Rename(PathBuf, PathBuf),
 }
 
 impl NameChange {
-    pub fn apply(&self, names: &mut BTreeMap<PathBuf, Name>) {
+    pub fn apply(&self, names: &mut BTreeMap<PathBuf, NameEntry>) {
         match self {
             NameChange::Create(path, name) => {
                 names.insert(path.clone(), *name);

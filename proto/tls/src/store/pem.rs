@@ -24,7 +24,7 @@ pub(super) fn is_pem(bytes: &[u8]) -> bool {
 
 /// Around the blocks may be anything, in any encoding.
 fn text_of(bytes: &[u8]) -> String {
-    host::text_of(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into())
+    host::decode_text(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into())
 }
 
 pub(super) fn read(place: &Place, bytes: &[u8], key_password: Option<&Secret>) -> Result<Contents, TlsError> {

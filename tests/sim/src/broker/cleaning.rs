@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use host::{Change, SimDisk};
+use host::{DiskOp, SimDisk};
 use ids::PartitionId;
 use partition_log::{CleaningStop, LogFault, Progress, Replacement, Tombstones};
 
@@ -36,15 +36,15 @@ impl Broker {
 
     /// The process cleans until its disks have made so many changes, and is then at the point where it is to end. Tells the
     /// change that was not made any more.
-    pub fn clean_until(&mut self, at: At, disks: &[SimDisk], changes: u32) -> Option<Change> {
+    pub fn clean_until(&mut self, at: At, disks: &[SimDisk], changes: u32) -> Option<DiskOp> {
         // Nobody hears of it any more.
         let out = &mut Vec::new();
         let mut round = self.round.take().or_else(|| self.begin_round(at, out));
-        disks.iter().for_each(|disk| disk.stop_after(changes));
+        disks.iter().for_each(|disk| disk.fail_after(changes));
         while let Some(going_on) = round {
             round = self.clean_on(going_on, out);
         }
-        disks.iter().map(SimDisk::go_on).fold(None, Option::or)
+        disks.iter().map(SimDisk::resume).fold(None, Option::or)
     }
 
     fn begin_round(&mut self, at: At, out: &mut Vec<Output>) -> Option<Round> {

@@ -1,6 +1,6 @@
 //! A broker that ends in the middle of a cleaning, at any of its writes, syncs and renames.
 
-use host::Change;
+use host::DiskOp;
 
 use crate::marks::Mark;
 use crate::plan::Fault;
@@ -28,9 +28,9 @@ impl World {
         let changes = u32::try_from((fault.dice >> 32) % CHANGES_MAX).expect("few");
         let stopped_at = process.clean_until(at, &self.disks[&broker], changes);
         match stopped_at {
-            Some(Change::Create | Change::Write) => self.marks.reached(Mark::EndedAtCleanersWrite),
-            Some(Change::Sync) => self.marks.reached(Mark::EndedAtCleanersSync),
-            Some(Change::Rename | Change::Remove) => self.marks.reached(Mark::EndedAtCleanersRename),
+            Some(DiskOp::Create | DiskOp::Write) => self.marks.reached(Mark::EndedAtCleanersWrite),
+            Some(DiskOp::Sync) => self.marks.reached(Mark::EndedAtCleanersSync),
+            Some(DiskOp::Rename | DiskOp::Remove) => self.marks.reached(Mark::EndedAtCleanersRename),
             None => {}
         }
         let ended = self.lose_power(broker, fault)?;

@@ -57,7 +57,7 @@ impl World {
                 "fails the next sync"
             }
             _ => {
-                disk.fail_next_sync_of(".log", SyncFault::Fails);
+                disk.fail_next_sync_for(".log", SyncFault::Fails);
                 "fails the next sync of a log"
             }
         };
@@ -98,7 +98,7 @@ impl World {
         );
         let room = chance.below(ROOM_BYTES_MAX);
         disk.set_capacity(Some(disk.used_bytes() + room));
-        disk.set_names_full(chance.per_mille(400));
+        disk.set_inodes_exhausted(chance.per_mille(400));
         let deletes = chance.per_mille(500);
         if deletes {
             self.agenda
@@ -135,7 +135,7 @@ impl World {
             FaultKind::BrokenDisk => disk.set_broken(false),
             _ => {
                 disk.set_capacity(None);
-                disk.set_names_full(false);
+                disk.set_inodes_exhausted(false);
             }
         }
         self.shaky.remove(&broker);
@@ -146,7 +146,7 @@ impl World {
         self.power_cuts.clear();
         for disk in self.disks.values().flatten() {
             disk.set_capacity(None);
-            disk.set_names_full(false);
+            disk.set_inodes_exhausted(false);
             disk.set_broken(false);
         }
         self.restart_with_directories();

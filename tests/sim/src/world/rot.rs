@@ -36,7 +36,7 @@ impl World {
         let disk = self.disk_of(broker, fault);
         let bit = (chance.bits() % 8) as u8;
         let what = if chance.per_mille(500) {
-            disk.damage_next_write(".log", bit);
+            disk.corrupt_next_write(".log", bit);
             "the next batch".to_owned()
         } else {
             let (path, at) = place(&disk, &mut chance)?;

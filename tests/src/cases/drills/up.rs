@@ -50,8 +50,8 @@ impl Up {
         let ended = self.process.interrupt(2 * WITHIN)?;
         let is_here = |process: &host::Process| {
             process
-                .launch()
-                .is_some_and(|it| it.folder.starts_with(self.folder()))
+                .launch_spec()
+                .is_some_and(|it| it.working_dir.starts_with(self.folder()))
         };
         let left: Vec<_> = host::Process::all().into_iter().filter(is_here).collect();
         ensure!(

@@ -222,7 +222,7 @@ async fn on_cluster(running: &Running, cell: &Cell, load: &Load) -> Result<Measu
 
 /// The folder with Apache Kafka's jars.
 fn jars(args: &CompareArgs) -> Result<PathBuf, Failure> {
-    let folder = |name| host::variable(name).map(PathBuf::from);
+    let folder = |name| host::env_var(name).map(PathBuf::from);
     let cache = folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache")));
     let cached = || cache.map(|cache| cache.join(format!("millrace/kafka-{KAFKA}")));
     let missing = |line: String| Failure::Usage(vec![line]);

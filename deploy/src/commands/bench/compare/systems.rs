@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use host::{Clock as _, Disk as _, OpenHow, OsClock, OsDisk, Process, replace_file};
+use host::{Clock as _, Disk as _, OpenMode, OsClock, OsDisk, Process, replace_file};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
@@ -204,7 +204,7 @@ impl Ground {
     }
 
     fn spawn(&self, system: System, node: &Node) -> Result<Child, Failure> {
-        let log = OsDisk.open(&node.log_path(), OpenHow::CreateOrWrite);
+        let log = OsDisk.open(&node.log_path(), OpenMode::CreateOrWrite);
         let log = log.and_then(|file| file.as_fd().map(|fd| fd.try_clone_to_owned()).transpose());
         let log = log.ok().flatten().map_or_else(Stdio::null, Stdio::from);
         let (mut process, out, err) = match system {
@@ -276,7 +276,7 @@ impl Running {
     pub fn eyes(&self) -> Eyes {
         let nodes = || self.plan.nodes.iter().zip(&self.children);
         let brokers = || nodes().filter(|(node, _)| node.role == Role::Broker);
-        let process = |(_, child): (&Node, &Child)| child.id().map(Process::of);
+        let process = |(_, child): (&Node, &Child)| child.id().map(Process::from_pid);
         let pages = brokers().filter(|_| self.system == System::Millrace);
         Eyes {
             brokers: Watched::Processes(brokers().filter_map(process).collect()),

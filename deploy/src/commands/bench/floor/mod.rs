@@ -63,7 +63,7 @@ async fn measure(dir: &Path, (partitions, replicas): (i32, i16), load: &Load) ->
         producer: None,
     };
     let eyes = Eyes {
-        brokers: Watched::Processes(child.id().map(Process::of).into_iter().collect()),
+        brokers: Watched::Processes(child.id().map(Process::from_pid).into_iter().collect()),
         pages: Vec::new(),
         everything: Vec::new(),
     };

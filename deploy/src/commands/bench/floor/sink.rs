@@ -8,7 +8,7 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 use std::thread;
 
-use host::{Disk as _, File, OpenHow, OsDisk};
+use host::{Disk as _, File, OpenMode, OsDisk};
 use wire::messages::ProduceResponse;
 use wire::{ApiKey, ApiVersion, CorrelationId, Part, frame};
 
@@ -54,7 +54,7 @@ impl Files {
     fn create(args: &SinkArgs, connection: usize) -> io::Result<Files> {
         let partition = |partition| {
             let name = |copy| args.dir.join(format!("{connection}-{partition}-{copy}"));
-            let copies = (0..args.copies).map(|copy| OsDisk.open(&name(copy), OpenHow::CreateNew));
+            let copies = (0..args.copies).map(|copy| OsDisk.open(&name(copy), OpenMode::CreateNew));
             Ok((copies.collect::<io::Result<_>>()?, 0))
         };
         Ok(Files {

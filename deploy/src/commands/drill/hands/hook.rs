@@ -19,7 +19,7 @@ pub struct Hook {
 impl Hook {
     /// A file, or a name on the `PATH`.
     pub fn at(program: &Path) -> Result<Self, Failure> {
-        let path = host::variable("PATH")
+        let path = host::env_var("PATH")
             .filter(|_| program.components().count() == 1)
             .unwrap_or_default();
         let folders = [PathBuf::from(".")]

@@ -36,7 +36,7 @@ pub struct Pods {
 impl Pods {
     /// The host of a node begins with the name of its pod.
     pub fn of(hosts: BTreeMap<Node, String>, limit: Duration) -> Result<Self, Failure> {
-        let own = host::variable("POD");
+        let own = host::env_var("POD");
         let own = own.ok_or_else(|| {
             Failure::Usage(vec![
                 "--pods runs in the pod that the chart has with drills=true".to_owned(),

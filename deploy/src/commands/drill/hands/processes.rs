@@ -7,7 +7,7 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use host::{Disk as _, Launch, OpenHow, OsDisk, Process};
+use host::{Disk as _, LaunchSpec, OpenMode, OsDisk, Process};
 use ids::properties::parse_properties;
 use rustix::process::{Signal, pidfd_send_signal};
 use tokio::process::Command;
@@ -24,7 +24,7 @@ pub struct Processes(BTreeMap<Node, Running>);
 
 struct Running {
     handle: OwnedFd,
-    launch: Launch,
+    launch: LaunchSpec,
     /// With its configuration and its log.
     folder: PathBuf,
     keys: BTreeMap<String, String>,
@@ -68,15 +68,11 @@ pub fn access(dir: Option<&Path>, options: &Bootstrap) -> Result<Access, Failure
 fn running(dir: Option<&Path>) -> Vec<(Node, Running)> {
     let of = |process: Process| {
         // First, so that what is read afterwards is said of the process that it stands for.
-        let handle = found::handle(process.id()).ok()?;
-        process.locked(found::LOCK).first()?;
-        let launch = process.launch()?;
-        let file = launch
-            .arguments
-            .iter()
-            .skip_while(|word| *word != "--config")
-            .nth(1)?;
-        let file = launch.folder.join(file);
+        let handle = found::handle(process.pid()).ok()?;
+        process.locked_files(found::LOCK).first()?;
+        let launch = process.launch_spec()?;
+        let file = launch.args.iter().skip_while(|word| *word != "--config").nth(1)?;
+        let file = launch.working_dir.join(file);
         let folder = file.parent()?.to_owned();
         let lock = folder.parent()?.join(args::LOCK);
         host::is_same_file(&lock, &dir.map_or(lock.clone(), |dir| dir.join(args::LOCK))).then_some(())?;
@@ -170,13 +166,13 @@ impl Running {
         self.ended().await?;
         let (launch, log) = (
             &self.launch,
-            OsDisk.open(&self.folder.join(plan::LOG), OpenHow::CreateOrWrite)?,
+            OsDisk.open(&self.folder.join(plan::LOG), OpenMode::CreateOrWrite)?,
         );
         let child = Command::new(&launch.program)
-            .args(&launch.arguments)
+            .args(&launch.args)
             .env_clear()
-            .envs(launch.variables.iter().cloned())
-            .current_dir(&launch.folder)
+            .envs(launch.env.iter().cloned())
+            .current_dir(&launch.working_dir)
             .stdin(Stdio::null())
             .stdout(nodes::appending(log.as_ref())?)
             .stderr(nodes::appending(log.as_ref())?)
