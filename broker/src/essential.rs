@@ -39,6 +39,6 @@ fn end_the_process(what: &str) -> ! {
         what,
         "an essential part of this broker is broken; the process ends"
     );
-    observe::stderr().settle();
+    observe::stderr().drain();
     std::process::abort()
 }

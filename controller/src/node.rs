@@ -141,7 +141,7 @@ impl Node {
         let users = Users::new(initial.clone(), settings, machine.entropy.as_ref());
         let protection =
             Protection::open(settings, &users, &net::fetcher()).map_err(StartError::Unprotected)?;
-        observe::certificates(&watch.metrics.metrics, protection.held.clone());
+        observe::register_certificates(&watch.metrics.metrics, protection.held.clone());
         let dial = quorum::dialling(protection.dialling.clone());
         let listeners = bind(settings)?;
         let elsewhere = known_elsewhere(settings, &listeners).await;
@@ -245,7 +245,7 @@ struct Watching {
 fn watch(settings: &ControllerSettings, clock: Arc<dyn Clock>) -> Result<Watching, StartError> {
     let metrics = ControllerMetrics::new(clock.clone());
     let watch = Arc::new(Watch::new(metrics.clone(), clock, settings.idle_interval));
-    metrics.metrics.readiness_of(Arc::downgrade(&watch));
+    metrics.metrics.register_readiness(Arc::downgrade(&watch));
     let endpoint = match &settings.metrics {
         None => None,
         Some(MetricsListener { host, port }) => {

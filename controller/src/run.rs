@@ -47,14 +47,14 @@ async fn until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig>) -
         clock: clock.clone(),
         entropy: Arc::new(OsEntropy),
     };
-    let mut signals = match Signals::take_over() {
+    let mut signals = match Signals::install() {
         Ok(signals) => signals,
         Err(error) => return ExitReason::Failed(format!("no signals: {error}")),
     };
     let started = tokio::select! {
         started = Node::start(settings, config, machine) => started,
         // What it did until now is as after a crash, and the next start goes on from there.
-        () = signals.stop() => return ExitReason::Stopped,
+        () = signals.wait_for_stop() => return ExitReason::Stopped,
     };
     let mut node = match started {
         Ok(node) => node,
@@ -67,7 +67,7 @@ async fn until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig>) -
             tracing::error!(why, "cannot go on");
             return ExitReason::Failed(why);
         }
-        () = signals.stop() => {}
+        () = signals.wait_for_stop() => {}
     }
     tracing::info!("stopping");
     node.stop().await;

@@ -6,7 +6,7 @@
 //!
 //! Imports run down this list: [`run`], a command line from its words to its exit code; [`args`], the words; [`commands`],
 //! one folder or file each; [`moves`], where replicas are to go;
-//! [`cluster`], what speaks to a cluster; [`terminal`], what speaks to a person; [`outcome`], [`typed`] and
+//! [`cluster`], what speaks to a cluster; [`terminal`], what speaks to a person; [`outcome`], [`response_with_type`] and
 //! [`address`], words that all of them use. [`node`] is what the programs of the nodes begin with, which are installed with
 //! this one.
 #![deny(clippy::unwrap_used)]

@@ -31,8 +31,8 @@ impl NodeArgs {
         let log = observe::stderr();
         lines
             .iter()
-            .for_each(|line| log.say(format!("{line}\n").as_bytes()));
-        log.settle();
+            .for_each(|line| log.write_line(format!("{line}\n").as_bytes()));
+        log.drain();
         ExitCode::from(code)
     }
 

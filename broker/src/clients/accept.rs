@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use host::FdHeadroom;
 use net::Listener;
-use observe::Door;
+use observe::Acceptor;
 use tls::Peer;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -36,7 +36,7 @@ pub async fn accept(
     node: Arc<Node>,
     mut stopping: watch::Receiver<bool>,
 ) {
-    let mut door = Door::new(&entrance.name, listener);
+    let mut door = Acceptor::new(&entrance.name, listener);
     let hall = Hall {
         entrance: Arc::new(entrance),
         node,
@@ -44,7 +44,7 @@ pub async fn accept(
     };
     loop {
         let (stream, peer, room) = tokio::select! {
-            accepted = door.next() => accepted,
+            accepted = door.accept() => accepted,
             _ = stopping.wait_for(|stopping| *stopping) => return,
         };
         let host = peer.ip();
@@ -67,10 +67,10 @@ pub async fn accept(
             }
             FdHeadroom::Available => drop(tokio::spawn(hall.clone().let_in(stream, host))),
             FdHeadroom::Reserved => {
-                door.runs_short();
+                door.warn_out_of_fds();
                 tokio::spawn(hall.clone().let_in_nodes(stream, host));
             }
-            FdHeadroom::Exhausted => door.runs_short(),
+            FdHeadroom::Exhausted => door.warn_out_of_fds(),
         }
     }
 }

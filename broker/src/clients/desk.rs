@@ -163,7 +163,9 @@ impl Desk {
                 (*reason, why.as_str())
             }
         };
-        self.metrics.turned_away.note(&self.listener, host, reason, &why);
+        self.metrics
+            .turned_away
+            .record(&self.listener, host, reason, &why);
     }
 
     /// Tells somebody late that he does not get in (S-3): passwords are not to be tried quickly. It takes a timer meanwhile, and no

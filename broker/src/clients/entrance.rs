@@ -152,6 +152,6 @@ impl Entrance {
 
     /// Somebody is not let in.
     pub fn refuses(&self, host: IpAddr, reason: &'static str, why: &dyn Display) {
-        self.metrics.turned_away.note(&self.name, host, reason, why);
+        self.metrics.turned_away.record(&self.name, host, reason, why);
     }
 }

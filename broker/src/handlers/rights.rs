@@ -5,7 +5,7 @@
 use ids::BrokerId;
 use metadata::access::{AuthContext, Authorizer, CLUSTER_NAME, Operation, ResourceType};
 use metadata::config::{NodeId, Role};
-use observe::Denied;
+use observe::Denial;
 
 use super::call::Call;
 use crate::node::identity::expect_broker;
@@ -110,7 +110,7 @@ impl Call {
     }
 
     fn note_denial(&self, operation: Operation, resource_type: ResourceType, name: &str) {
-        self.node.metrics.denials.note(Denied {
+        self.node.metrics.denials.record(Denial {
             principal: &self.peer.principal.to_string(),
             from: self.client_host,
             operation: operation.name(),

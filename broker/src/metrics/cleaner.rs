@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use host::Clock;
 use ids::Moment;
-use observe::{Counter, Gathered, Metrics};
+use observe::{Collected, Counter, Metrics};
 use parking_lot::Mutex;
 use partition_log::Cleaned;
 
@@ -38,7 +38,7 @@ impl CleanerCounts {
             took: Duration::ZERO,
         }));
         let (shown, time) = (Arc::clone(&last), Arc::clone(clock));
-        metrics.gathered(move |gathered| shown.lock().show(time.now(), gathered));
+        metrics.register_collector(move |gathered| shown.lock().show(time.now(), gathered));
         CleanerCounts {
             io: metrics.counter(
                 "kafka_utils_throttler_cleaner_io_total",
@@ -74,7 +74,7 @@ impl CleanerCounts {
 }
 
 impl Last {
-    fn show(&self, now: Moment, gathered: &mut Gathered) {
+    fn show(&self, now: Moment, gathered: &mut Collected) {
         let rows = [
             (
                 "manager_time_since_last_run_ms",

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use host::Clock;
-use observe::{Counter, Denials, Metrics, Times, TurnedAway};
+use observe::{Counter, DenialLog, LatencyHistogram, Metrics, RejectedConnections};
 
 use super::cleaner::CleanerCounts;
 use super::idle::Work;
@@ -31,7 +31,7 @@ pub struct BrokerMetrics {
     /// Changes of in-sync sets that this broker, as a leader, brought about.
     pub in_sync: InSyncCounts,
     /// How long it took to make a log durable.
-    pub syncs: Arc<Times>,
+    pub syncs: Arc<LatencyHistogram>,
     /// The work of the log cleaner.
     pub cleaner: CleanerCounts,
     /// Transactions, and how they ended.
@@ -39,9 +39,9 @@ pub struct BrokerMetrics {
     /// Connections accepted so far.
     pub connections: Counter,
     /// Connections that were not let in.
-    pub turned_away: TurnedAway,
+    pub turned_away: RejectedConnections,
     /// What clients asked for and may not do.
-    pub denials: Denials,
+    pub denials: DenialLog,
     /// Times at which the controller fenced this broker.
     pub fenced: Counter,
     /// Committed records that were cut off after an unclean election.
@@ -75,8 +75,8 @@ impl BrokerMetrics {
             metrics.counter(&format!("kafka_server_replicamanager_{name}_total"), help)
         };
         Arc::new(BrokerMetrics {
-            turned_away: TurnedAway::new(&metrics, Arc::clone(&clock)),
-            denials: Denials::new(&metrics, Arc::clone(&clock)),
+            turned_away: RejectedConnections::new(&metrics, Arc::clone(&clock)),
+            denials: DenialLog::new(&metrics, Arc::clone(&clock)),
             cleaner: CleanerCounts::new(&metrics, &clock),
             transactions: TransactionCounts::new(&metrics),
             clock,
@@ -92,7 +92,7 @@ impl BrokerMetrics {
                     "Proposals of another in-sync set that the controller refused.",
                 ),
             },
-            syncs: metrics.times(
+            syncs: metrics.histogram(
                 "kafka_log_logflushstats_logflushrateandtimems",
                 "How long it takes to make a log durable, in milliseconds.",
             ),

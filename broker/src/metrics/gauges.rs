@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use broker_core::replica::Serving;
-use observe::{Gathered, Metrics};
+use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeMetrics};
 
@@ -58,7 +58,7 @@ impl Replicas {
         }
     }
 
-    fn show(&self, gathered: &mut Gathered) {
+    fn show(&self, gathered: &mut Collected) {
         let rows = [
             ("partitioncount", "Partitions with a replica here.", self.hosted),
             ("leadercount", "Partitions that this broker leads.", self.led),
@@ -101,7 +101,7 @@ impl Replicas {
         for (name, help, count) in rows {
             gathered.gauge(&format!("kafka_server_replicamanager_{name}"), help, count as f64);
         }
-        gathered.gauge_of(
+        gathered.gauge_with_labels(
             "kafka_server_replicafetchermanager_maxlag",
             "Committed records of a leader that the follower here that lacks most still lacks.",
             &[("clientId", "Replica")],
@@ -113,12 +113,12 @@ impl Replicas {
 /// Shows the state of a node for as long as it lives. Must be called inside the runtime that serves its connections.
 pub fn gauges(metrics: &Metrics, node: &Arc<Node>) {
     show_idle(metrics, node);
-    metrics.released_as(
+    metrics.add_alias(
         LAST_APPLIED,
         "kafka_server_broker_metadata_metrics_last_applied_record_offset",
     );
     let node: Weak<Node> = Arc::downgrade(node);
-    metrics.gathered(move |gathered| {
+    metrics.register_collector(move |gathered| {
         if let Some(node) = node.upgrade() {
             gather(&node, gathered);
         }
@@ -133,7 +133,7 @@ fn show_idle(metrics: &Metrics, node: &Arc<Node>) {
     let shares = Mutex::new((IdleShare::new(clock.now()), IdleShare::new(clock.now())));
     // The counts hold what gathers them: they must not be held in turn.
     let counts = Arc::downgrade(&counts);
-    metrics.gathered(move |gathered| {
+    metrics.register_collector(move |gathered| {
         let Some(counts) = counts.upgrade() else { return };
         let (network, handlers) = &mut *shares.lock();
         let now = clock.now();
@@ -157,7 +157,7 @@ fn at_work(runtime: &RuntimeMetrics) -> (usize, Duration) {
     (threads, busy.sum())
 }
 
-fn gather(node: &Node, gathered: &mut Gathered) {
+fn gather(node: &Node, gathered: &mut Collected) {
     let mut replicas = Replicas::default();
     let hosted = node.partitions.all();
     let late_before_ms =
@@ -190,7 +190,7 @@ fn gather(node: &Node, gathered: &mut Gathered) {
         node.connections.count() as f64,
     );
     for (quota, count) in node.quotas.throttled() {
-        gathered.gauge_of(
+        gathered.gauge_with_labels(
             "millrace_throttled_clients",
             "Users and client ids that took more than their quota gives and are to wait just now.",
             &[("quota", quota.name())],
@@ -206,7 +206,7 @@ fn gather(node: &Node, gathered: &mut Gathered) {
 }
 
 /// Asks the disks.
-fn of_dirs(node: &Node, gathered: &mut Gathered) {
+fn of_dirs(node: &Node, gathered: &mut Collected) {
     gathered.gauge(
         "kafka_log_logmanager_offlinelogdirectorycount",
         "Log directories that do not work any more.",
@@ -221,7 +221,7 @@ fn of_dirs(node: &Node, gathered: &mut Gathered) {
     for (dir, standing) in node.dirs.standings() {
         let path = standing.path.display().to_string();
         let mut gauge = |name: &str, help: &str, value: f64| {
-            gathered.gauge_of(name, help, &[("logDirectory", &path)], value);
+            gathered.gauge_with_labels(name, help, &[("logDirectory", &path)], value);
         };
         gauge(
             "kafka_log_logmanager_logdirectoryoffline",

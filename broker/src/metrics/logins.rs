@@ -29,7 +29,7 @@ impl Logins {
     pub fn new(metrics: &Metrics, listener: &str) -> Logins {
         let counter = |name: &str, help: &str| {
             let name = format!("kafka_server_socket_server_metrics_{name}_total");
-            metrics.counter_of(&name, help, ("listener", listener))
+            metrics.counter_with_label(&name, help, ("listener", listener))
         };
         Logins {
             first: Results {

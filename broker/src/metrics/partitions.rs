@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use broker_core::replica::{Assignment, Serving};
-use observe::Gathered;
+use observe::Collected;
 
 use crate::storage::hosted::Hosted;
 
@@ -92,7 +92,7 @@ fn figures(hosted: &Hosted) -> [u64; SERIES.len()] {
 }
 
 /// Shows the partitions with a replica here.
-pub fn show(hosted: &[Arc<Hosted>], gathered: &mut Gathered) {
+pub fn show(hosted: &[Arc<Hosted>], gathered: &mut Collected) {
     let mut rows: Vec<_> = hosted.iter().map(|hosted| (figures(hosted), hosted)).collect();
     // By id among equals, so that the same are named at each look.
     rows.sort_unstable_by_key(|(figures, hosted)| (Reverse(*figures), hosted.id));
@@ -103,7 +103,7 @@ pub fn show(hosted: &[Arc<Hosted>], gathered: &mut Gathered) {
         for (figures, hosted) in named {
             let partition = hosted.name.partition.to_string();
             let labels = [("topic", hosted.name.topic.as_str()), ("partition", &partition)];
-            gathered.gauge_of(name, help, &labels, figures[place] as f64);
+            gathered.gauge_with_labels(name, help, &labels, figures[place] as f64);
         }
     }
 }

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ids::Moment;
-use observe::{Gathered, Metrics, Times, TimesGroup};
+use observe::{Collected, LatencyHistogram, LatencyHistogramVec, Metrics};
 use wire::{ApiKey, ApiVersion, ErrorCode, ErrorCounts};
 
 use super::stage_clock::{Appending, Passage, StageClock};
@@ -102,33 +102,33 @@ type ErrorTotals = Box<[AtomicU64]>;
 
 /// The times of one kind of request.
 struct Kind {
-    total: Arc<Times>,
-    queue: Arc<Times>,
-    local: Arc<Times>,
-    remote: Arc<Times>,
-    response_queue: Arc<Times>,
-    send: Arc<Times>,
+    total: Arc<LatencyHistogram>,
+    queue: Arc<LatencyHistogram>,
+    local: Arc<LatencyHistogram>,
+    remote: Arc<LatencyHistogram>,
+    response_queue: Arc<LatencyHistogram>,
+    send: Arc<LatencyHistogram>,
 }
 
 struct Groups {
-    total: TimesGroup,
-    queue: TimesGroup,
-    local: TimesGroup,
-    remote: TimesGroup,
-    response_queue: TimesGroup,
-    send: TimesGroup,
-    throttle: TimesGroup,
+    total: LatencyHistogramVec,
+    queue: LatencyHistogramVec,
+    local: LatencyHistogramVec,
+    remote: LatencyHistogramVec,
+    response_queue: LatencyHistogramVec,
+    send: LatencyHistogramVec,
+    throttle: LatencyHistogramVec,
 }
 
 impl Groups {
     fn kind(&self, name: &str) -> Kind {
         Kind {
-            total: self.total.of(name),
-            queue: self.queue.of(name),
-            local: self.local.of(name),
-            remote: self.remote.of(name),
-            response_queue: self.response_queue.of(name),
-            send: self.send.of(name),
+            total: self.total.with_label(name),
+            queue: self.queue.with_label(name),
+            local: self.local.with_label(name),
+            remote: self.remote.with_label(name),
+            response_queue: self.response_queue.with_label(name),
+            send: self.send.with_label(name),
         }
     }
 }
@@ -151,16 +151,16 @@ impl Requests {
     pub(super) fn new(metrics: &Metrics) -> Requests {
         let times = |name: &str, help: &str| {
             let name = format!("kafka_network_requestmetrics_{name}");
-            metrics.times_of(&name, &format!("{help}, in milliseconds."), "request")
+            metrics.histogram_vec(&name, &format!("{help}, in milliseconds."), "request")
         };
         let kinds = ApiKey::ALL.iter().map(|api| place(*api) + 1).max().unwrap_or(0);
         let none = || std::array::from_fn(|_| AtomicU64::new(0));
         let counts: Arc<Vec<_>> = Arc::new((0..kinds).map(|_| none()).collect());
         let counted = Arc::clone(&counts);
-        metrics.gathered(move |gathered| gather(&counted, gathered));
+        metrics.register_collector(move |gathered| gather(&counted, gathered));
         let errors: Arc<Vec<_>> = Arc::new((0..kinds).map(|_| OnceLock::new()).collect());
         let counted = Arc::clone(&errors);
-        metrics.gathered(move |gathered| gather_errors(&counted, gathered));
+        metrics.register_collector(move |gathered| gather_errors(&counted, gathered));
         Requests {
             groups: Groups {
                 total: times("totaltimems", "From the whole request to the sent answer"),
@@ -197,7 +197,10 @@ impl Requests {
         if let Some(sent) = sent {
             self.count_errors(place, sent.errors);
             if !sent.throttle.is_zero() {
-                self.groups.throttle.of(stages.api.name()).record(sent.throttle);
+                self.groups
+                    .throttle
+                    .with_label(stages.api.name())
+                    .record(sent.throttle);
             }
         }
         self.note(
@@ -256,7 +259,7 @@ fn place_of(code: ErrorCode) -> Option<usize> {
 }
 
 /// Only what was answered at least once is shown; `NONE` stands beside the errors, as in Kafka.
-fn gather_errors(totals: &[OnceLock<ErrorTotals>], gathered: &mut Gathered) {
+fn gather_errors(totals: &[OnceLock<ErrorTotals>], gathered: &mut Collected) {
     for api in ApiKey::ALL {
         let Some(totals) = totals[place(*api)].get() else {
             continue;
@@ -265,20 +268,20 @@ fn gather_errors(totals: &[OnceLock<ErrorTotals>], gathered: &mut Gathered) {
             let (count, name) = (total.load(Ordering::Relaxed), code.name().unwrap_or_default());
             if 0 < count {
                 let labels = [("request", api.name()), ("error", name)];
-                gathered.counter_of(ERRORS, "Error codes in answers.", &labels, count);
+                gathered.counter_with_labels(ERRORS, "Error codes in answers.", &labels, count);
             }
         }
     }
 }
 
 /// Only what was asked for at least once is shown.
-fn gather(counts: &[[AtomicU64; VERSIONS]], gathered: &mut Gathered) {
+fn gather(counts: &[[AtomicU64; VERSIONS]], gathered: &mut Collected) {
     for api in ApiKey::ALL {
         for (version, count) in counts[place(*api)].iter().enumerate() {
             let count = count.load(Ordering::Relaxed);
             if 0 < count {
                 let labels = [("request", api.name()), ("version", &version.to_string())];
-                gathered.counter_of(REQUESTS, "Requests answered.", &labels, count);
+                gathered.counter_with_labels(REQUESTS, "Requests answered.", &labels, count);
             }
         }
     }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ids::Moment;
-use observe::{Metrics, Times};
+use observe::{LatencyHistogram, Metrics};
 
 /// Each is called after what is true at its end.
 const STAGES: [&str; 6] = [
@@ -69,7 +69,7 @@ impl Passage {
 
 /// All acknowledgements so far.
 pub(super) struct StageClock {
-    times: [Arc<Times>; STAGES.len()],
+    times: [Arc<LatencyHistogram>; STAGES.len()],
     /// By the stage that took longest, then by what they were slower than.
     slow: Arc<[[AtomicU64; SLOW_MS.len()]; STAGES.len()]>,
 }
@@ -77,18 +77,18 @@ pub(super) struct StageClock {
 impl StageClock {
     pub(super) fn new(metrics: &Metrics) -> StageClock {
         let help = "Where the time to an acknowledgement went, in milliseconds.";
-        let times = metrics.times_of("millrace_produce_stage_ms", help, "stage");
+        let times = metrics.histogram_vec("millrace_produce_stage_ms", help, "stage");
         let clock = StageClock {
-            times: STAGES.map(|stage| times.of(stage)),
+            times: STAGES.map(|stage| times.with_label(stage)),
             slow: Arc::default(),
         };
         let slow = Arc::clone(&clock.slow);
-        metrics.gathered(move |gathered| {
+        metrics.register_collector(move |gathered| {
             let help = "Acknowledgements that took longer than over_ms, by the stage that took longest.";
             for (stage, counts) in STAGES.into_iter().zip(&*slow) {
                 for (ms, count) in SLOW_MS.into_iter().zip(counts) {
                     let labels = [("stage", stage), ("over_ms", &ms.to_string())];
-                    gathered.counter_of(
+                    gathered.counter_with_labels(
                         "millrace_produce_slow_total",
                         help,
                         &labels,
@@ -160,7 +160,7 @@ mod tests {
         clock.passed(&passage([0, 0, 0, 50, 52, 52], 49));
         clock.passed(&passage([0, 0, 0, 0, 5, 5], 0));
         clock.passed(&passage([0; 6], 0));
-        let text = metrics.text().unwrap();
+        let text = metrics.encode().unwrap();
         let slow = text
             .lines()
             .filter_map(|line| line.strip_prefix("millrace_produce_slow_total"));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use host::{Clock, SimClock, WallMs};
 use ids::{BrokerEpoch, Moment, TopicId, Uuid};
-use observe::{NotReady, Watched};
+use observe::{HealthSource, NotReady};
 use wire::messages::metadata::{MetadataResponse, MetadataResponseTopic};
 use wire::{ApiKey, ApiVersion, ErrorCode, ErrorCounts, Message, Writer};
 
@@ -18,7 +18,7 @@ fn metrics() -> Arc<BrokerMetrics> {
 
 /// The value of one line of the text.
 fn value(metrics: &BrokerMetrics, series: &str) -> Option<f64> {
-    let text = metrics.metrics.text().expect("it has a form");
+    let text = metrics.metrics.encode().expect("it has a form");
     let line = text
         .lines()
         .find_map(|line| line.strip_prefix(series)?.strip_prefix(' '))?;
@@ -202,7 +202,7 @@ fn ten_thousand_busy_topics_stay_below_three_thousand_series() {
             .requests
             .done(&stages, Some(&sent(at(1), at(1), &answer(&[ErrorCode::NONE]))));
     }
-    let text = metrics.metrics.text().expect("it has a form");
+    let text = metrics.metrics.encode().expect("it has a form");
     let series = text.lines().filter(|line| !line.starts_with('#')).count();
     assert!((2_000..3_000).contains(&series), "{series} series");
     assert_eq!(text.matches("{topic=").count(), 100 * 8);

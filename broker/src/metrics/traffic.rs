@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use ids::TopicId;
-use observe::{Gathered, Metrics};
+use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 
 /// Topics that are shown by name: those through which most bytes went.
@@ -87,7 +87,7 @@ impl Traffic {
             topics: Mutex::default(),
         });
         let weak = Arc::downgrade(&traffic);
-        metrics.gathered(move |gathered| {
+        metrics.register_collector(move |gathered| {
             if let Some(traffic) = weak.upgrade() {
                 traffic.gather(gathered);
             }
@@ -110,7 +110,7 @@ impl Traffic {
         made
     }
 
-    fn gather(&self, gathered: &mut Gathered) {
+    fn gather(&self, gathered: &mut Collected) {
         let mut topics: Vec<Arc<TopicTraffic>> = Vec::new();
         self.topics.lock().retain(|_, topic| {
             let held = topic.upgrade();
@@ -125,11 +125,11 @@ impl Traffic {
         for (place, (flow, help)) in FLOWS.iter().enumerate() {
             // As in Kafka, all traffic stands beside that of each topic, under the same name without the label.
             let name = format!("kafka_server_brokertopicmetrics_{flow}_total");
-            gathered.counter_of(&name, help, &[], self.all[place].load(Ordering::Relaxed));
+            gathered.counter_with_labels(&name, help, &[], self.all[place].load(Ordering::Relaxed));
             for topic in &topics {
                 if let Some(count) = topic.here.get(place) {
                     let labels = [("topic", topic.name.as_str())];
-                    gathered.counter_of(&name, help, &labels, count.load(Ordering::Relaxed));
+                    gathered.counter_with_labels(&name, help, &labels, count.load(Ordering::Relaxed));
                 }
             }
         }

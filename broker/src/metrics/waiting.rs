@@ -29,7 +29,7 @@ impl Drop for WaitCount {
 impl Waiting {
     pub(super) fn new(metrics: &Metrics) -> Waiting {
         let delayed = |operation: &str| {
-            metrics.gauge_of(
+            metrics.gauge_with_label(
                 "kafka_server_delayedoperationpurgatory_purgatorysize",
                 "Requests that wait for other brokers, or for more data.",
                 ("delayedOperation", operation),

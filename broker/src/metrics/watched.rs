@@ -8,7 +8,7 @@ use broker_core::readiness::OutOfSync;
 use host::Clock;
 use ids::{BrokerId, Moment};
 use metadata::image::Image;
-use observe::{Metrics, NotReady, Watched};
+use observe::{HealthSource, Metrics, NotReady};
 use parking_lot::Mutex;
 
 use super::counts::BrokerMetrics;
@@ -201,7 +201,7 @@ impl Watch {
 }
 
 fn show_state(metrics: &Metrics, health: Arc<Health>) {
-    metrics.gathered(move |gathered| {
+    metrics.register_collector(move |gathered| {
         let number = health.told.lock().state.kafka_number();
         gathered.gauge(
             "kafka_server_kafkaserver_brokerstate",
@@ -216,20 +216,20 @@ fn show_state(metrics: &Metrics, health: Arc<Health>) {
     });
 }
 
-impl Watched for Watch {
+impl HealthSource for Watch {
     fn metrics(&self) -> Result<String, String> {
-        self.metrics.metrics.text()
+        self.metrics.metrics.encode()
     }
 
     fn ready(&self) -> Result<(), NotReady> {
-        self.serves()?;
+        self.serving()?;
         match self.health.out_of_sync() {
             None => Ok(()),
             Some(found) => Err(NotReady(found.to_string())),
         }
     }
 
-    fn serves(&self) -> Result<(), NotReady> {
+    fn serving(&self) -> Result<(), NotReady> {
         match self.health.obstacle(self.clock.now()) {
             None => Ok(()),
             Some(obstacle) => Err(NotReady(obstacle)),

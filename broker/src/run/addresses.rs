@@ -35,7 +35,7 @@ pub fn bind(settings: &BrokerSettings) -> Result<Vec<Bound>, String> {
 ///
 /// # Errors
 /// As [`bind`].
-pub fn bind_metrics(settings: &BrokerSettings) -> Result<Option<observe::Endpoint>, String> {
+pub fn bind_metrics(settings: &BrokerSettings) -> Result<Option<observe::MetricsEndpoint>, String> {
     let Some(MetricsListener { host, port }) = &settings.metrics else {
         return Ok(None);
     };

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use host::{Clock, Entropy, ExitReason, OsClock, OsDisk, OsEntropy};
 use metadata::config::{BrokerSettings, NodeConfig, ReplicaSelector};
 use net::Bound;
-use observe::{Signals, Watched};
+use observe::{HealthSource, Signals};
 use partition_log::{DirOwner, LogHost};
 use tracing::{info, warn};
 
@@ -112,9 +112,9 @@ async fn live(
     config: Arc<NodeConfig>,
     settings: BrokerSettings,
     protection: Protection,
-    (bound, endpoint): (Vec<Bound>, Option<observe::Endpoint>),
+    (bound, endpoint): (Vec<Bound>, Option<observe::MetricsEndpoint>),
 ) -> ExitReason {
-    let mut signals = match Signals::take_over() {
+    let mut signals = match Signals::install() {
         Ok(signals) => signals,
         Err(error) => return ExitReason::Failed(format!("no signals: {error}")),
     };
@@ -135,7 +135,7 @@ async fn live(
         // An empty disk takes the controllers' word.
         None => tokio::select! {
             id = cluster::ask(&controllers, &*clock) => id,
-            () = signals.stop() => return ExitReason::Stopped,
+            () = signals.wait_for_stop() => return ExitReason::Stopped,
         },
     };
     let owner = DirOwner {
@@ -195,11 +195,11 @@ fn begin(node: Arc<Node>, protection: Protection) -> Result<Running, ExitReason>
 }
 
 /// Early: a probe must not take a broker that opens its logs for a dead one.
-fn be_watched(endpoint: Option<observe::Endpoint>, watch: &Arc<Watch>) {
+fn be_watched(endpoint: Option<observe::MetricsEndpoint>, watch: &Arc<Watch>) {
     if let Some(endpoint) = endpoint {
-        watch.metrics.metrics.readiness_of(Arc::downgrade(watch));
+        watch.metrics.metrics.register_readiness(Arc::downgrade(watch));
         info!(address = ?endpoint.addresses(), "metrics and probes are served");
-        let watched: Arc<dyn Watched> = Arc::clone(watch) as Arc<dyn Watched>;
+        let watched: Arc<dyn HealthSource> = Arc::clone(watch) as Arc<dyn HealthSource>;
         tokio::spawn(endpoint.serve(watched));
     }
 }

@@ -102,7 +102,7 @@ impl Protection {
     pub fn keep_fresh(&self, metrics: &Metrics) {
         let opened = self.opened.iter().map(|(_, tls)| Arc::clone(tls));
         let opened: Vec<Arc<Tls>> = opened.collect();
-        observe::certificates(metrics, opened.clone());
+        observe::register_certificates(metrics, opened.clone());
         tokio::spawn(Tls::keep_fresh(opened));
     }
 }

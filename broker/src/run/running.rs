@@ -121,7 +121,7 @@ impl Running {
                         return self.close(&Cause::Orphaned).await;
                     }
                 }
-                () = signals.stop() => {
+                () = signals.wait_for_stop() => {
                     match self.asked_at {
                         None => info!("asked to stop"),
                         Some(_) => info!("asked to stop again"),

@@ -7,7 +7,7 @@ use controller_core::liveness::FenceCause;
 use host::Clock;
 use ids::Moment;
 use metadata::delta::Delta;
-use observe::{Counter, Denials, Metrics, Times, TurnedAway};
+use observe::{Counter, DenialLog, LatencyHistogram, Metrics, RejectedConnections};
 
 use super::recent::Recent;
 use crate::election::Election;
@@ -33,9 +33,9 @@ pub struct ControllerMetrics {
     /// The same by evidence, in the order of [`FenceCause::ALL`].
     by_evidence: [Counter; FenceCause::ALL.len()],
     /// How long commands wait for the driver.
-    pub queue_time: Arc<Times>,
+    pub queue_time: Arc<LatencyHistogram>,
     /// How long the driver takes for one event.
-    pub processing_time: Arc<Times>,
+    pub processing_time: Arc<LatencyHistogram>,
     /// Records that were committed while this controller led.
     pub appended: Recent,
     /// Those while another did.
@@ -43,9 +43,9 @@ pub struct ControllerMetrics {
     /// From a proposal to its commit.
     pub commit_ms: Recent,
     /// Connections that were turned away.
-    pub turned_away: Arc<TurnedAway>,
+    pub turned_away: Arc<RejectedConnections>,
     /// What clients of brokers asked for and may not do.
-    pub denials: Arc<Denials>,
+    pub denials: Arc<DenialLog>,
     clock: Arc<dyn Clock>,
     /// When a batch was last applied, in nanoseconds of the clock.
     applied_at: AtomicU64,
@@ -72,11 +72,11 @@ impl ControllerMetrics {
                 format!("kafka_controller_kafkacontroller_{name}"),
                 counter.clone(),
             );
-            metrics.gathered(move |gathered| gathered.gauge(&name, help, same.get() as f64));
+            metrics.register_collector(move |gathered| gathered.gauge(&name, help, same.get() as f64));
             counter
         };
         let times = |name: &str, help: &str| {
-            metrics.times(&format!("kafka_controller_controllereventmanager_{name}"), help)
+            metrics.histogram(&format!("kafka_controller_controllereventmanager_{name}"), help)
         };
         Arc::new(ControllerMetrics {
             new_active: of_controller("newactivecontrollerscount", "Controllers that became active."),
@@ -105,7 +105,7 @@ impl ControllerMetrics {
             ),
             by_evidence: FenceCause::ALL.map(|cause| {
                 let help = "Brokers that this controller fenced without being asked, by evidence.";
-                metrics.counter_of(
+                metrics.counter_with_label(
                     "millrace_controller_brokers_given_up_total",
                     help,
                     ("evidence", cause.label()),
@@ -122,8 +122,8 @@ impl ControllerMetrics {
             appended: Recent::default(),
             fetched: Recent::default(),
             commit_ms: Recent::default(),
-            turned_away: Arc::new(TurnedAway::new(&metrics, Arc::clone(&clock))),
-            denials: Arc::new(Denials::new(&metrics, Arc::clone(&clock))),
+            turned_away: Arc::new(RejectedConnections::new(&metrics, Arc::clone(&clock))),
+            denials: Arc::new(DenialLog::new(&metrics, Arc::clone(&clock))),
             applied_at: AtomicU64::new(clock.now().as_nanos()),
             clock,
             metrics,

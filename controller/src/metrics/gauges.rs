@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use metadata::image::{Broker, Image, Partition};
-use observe::{Gathered, Metrics};
+use observe::{Collected, Metrics};
 
 use super::counted::ControllerMetrics;
 use super::raft;
@@ -39,7 +39,7 @@ pub fn gauges(metrics: &Arc<ControllerMetrics>, desk: &Arc<Desk>) {
     let (counts, desk): (_, Weak<Desk>) = (Arc::downgrade(metrics), Arc::downgrade(desk));
     let registry: &Metrics = &metrics.metrics;
     raft::keep_released_names(registry);
-    registry.gathered(move |gathered| {
+    registry.register_collector(move |gathered| {
         if let (Some(metrics), Some(desk)) = (counts.upgrade(), desk.upgrade()) {
             let image = desk.published.image();
             of_cluster(&image, gathered);
@@ -49,7 +49,7 @@ pub fn gauges(metrics: &Arc<ControllerMetrics>, desk: &Arc<Desk>) {
     });
 }
 
-fn of_cluster(image: &Image, gathered: &mut Gathered) {
+fn of_cluster(image: &Image, gathered: &mut Collected) {
     let partitions = Partitions::of(image);
     let brokers = |which: fn(&Broker) -> bool| image.brokers.values().filter(|broker| which(broker)).count();
     let rows = [
@@ -94,7 +94,7 @@ fn of_cluster(image: &Image, gathered: &mut Gathered) {
             (false, true) => 20,
             (false, false) => 30,
         };
-        gathered.gauge_of(
+        gathered.gauge_with_labels(
             "kafka_controller_kafkacontroller_brokerregistrationstate",
             "10 fenced, 20 handing its leaderships over, 30 active.",
             &[("broker", &id.to_string())],
@@ -103,7 +103,7 @@ fn of_cluster(image: &Image, gathered: &mut Gathered) {
     }
 }
 
-fn of_controller(metrics: &ControllerMetrics, desk: &Desk, image: &Image, gathered: &mut Gathered) {
+fn of_controller(metrics: &ControllerMetrics, desk: &Desk, image: &Image, gathered: &mut Collected) {
     let is_active = desk.inbox.active().is_some();
     let silent = desk.clock.now().since(metrics.applied_at());
     let rows = [

@@ -3,7 +3,7 @@
 use ids::ControllerId;
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
-use observe::{Gathered, Metrics};
+use observe::{Collected, Metrics};
 
 use super::counted::ControllerMetrics;
 use crate::quorum::{Quorum, Role};
@@ -21,12 +21,12 @@ pub fn keep_released_names(metrics: &Metrics) {
         "high_watermark",
         "number_of_voters",
     ] {
-        metrics.released_as(&format!("{PREFIX}_{name}"), &format!("{RELEASED_PREFIX}_{name}"));
+        metrics.add_alias(&format!("{PREFIX}_{name}"), &format!("{RELEASED_PREFIX}_{name}"));
     }
 }
 
 /// Shows the quorum as this controller sees it; `image` is what is committed.
-pub fn show(metrics: &ControllerMetrics, desk: &Desk, image: &Image, gathered: &mut Gathered) {
+pub fn show(metrics: &ControllerMetrics, desk: &Desk, image: &Image, gathered: &mut Collected) {
     let (quorum, now) = (&desk.quorum, desk.clock.now());
     let standing = quorum.standing();
     let id = |id: Option<ControllerId>| f64::from(id.map_or(-1, |id| id.0));
@@ -76,13 +76,13 @@ pub fn show(metrics: &ControllerMetrics, desk: &Desk, image: &Image, gathered: &
     show_traffic(quorum, gathered);
 }
 
-fn show_state(role: Role, gathered: &mut Gathered) {
+fn show_state(role: Role, gathered: &mut Collected) {
     let help = "1 at the role of this controller in the quorum.";
     let in_kafkas_words = match role {
         Role::Learner => "observer",
         other => other.as_str(),
     };
-    gathered.gauge_of(
+    gathered.gauge_with_labels(
         &format!("{PREFIX}_current_state"),
         help,
         &[("current_state", in_kafkas_words)],
@@ -90,7 +90,7 @@ fn show_state(role: Role, gathered: &mut Gathered) {
     );
     for each in [Role::Leader, Role::Follower, Role::Candidate, Role::Learner] {
         let name = format!("{RELEASED_PREFIX}_current_state");
-        gathered.gauge_of(
+        gathered.gauge_with_labels(
             &name,
             help,
             &[("state", each.as_str())],
@@ -99,7 +99,7 @@ fn show_state(role: Role, gathered: &mut Gathered) {
     }
 }
 
-fn show_traffic(quorum: &Quorum, gathered: &mut Gathered) {
+fn show_traffic(quorum: &Quorum, gathered: &mut Collected) {
     let (requests, outgoing) = quorum.traffic.requests.so_far();
     let (responses, incoming) = quorum.traffic.responses.so_far();
     for (name, help, count) in [
@@ -116,7 +116,7 @@ fn show_traffic(quorum: &Quorum, gathered: &mut Gathered) {
             incoming,
         ),
     ] {
-        gathered.counter_of(
+        gathered.counter_with_labels(
             &format!("kafka_server_raftchannelmetrics_{name}_total"),
             help,
             &[],

@@ -8,7 +8,7 @@ use ids::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionIndex, Te
 use metadata::delta::Delta;
 use metadata::image::{Image, Partition, Topic};
 use metadata::record::LeaderRecovery;
-use observe::{NotReady, Watched};
+use observe::{HealthSource, NotReady};
 use tokio::sync::watch;
 
 use super::*;
@@ -20,7 +20,7 @@ fn metrics() -> Arc<ControllerMetrics> {
 }
 
 fn value(metrics: &ControllerMetrics, series: &str) -> Option<f64> {
-    let text = metrics.metrics.text().unwrap();
+    let text = metrics.metrics.encode().unwrap();
     let line = text
         .lines()
         .find_map(|line| line.strip_prefix(series)?.strip_prefix(' '))?;

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use host::Clock;
-use observe::{NotReady, Watched};
+use observe::{HealthSource, NotReady};
 
 use super::counted::ControllerMetrics;
 use crate::quorum::Lack;
@@ -119,9 +119,9 @@ fn lack(space: Space) -> Option<&'static str> {
     }
 }
 
-impl Watched for Watch {
+impl HealthSource for Watch {
     fn metrics(&self) -> Result<String, String> {
-        self.metrics.metrics.text()
+        self.metrics.metrics.encode()
     }
 
     fn ready(&self) -> Result<(), NotReady> {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use host::FdHeadroom;
 use net::{Called, Gate, Listener, Nodes, TurnedAway};
-use observe::Door;
+use observe::Acceptor;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -30,7 +30,7 @@ pub struct Entrance {
     /// How nodes show who they are; `Exhausted` is in plain text.
     pub nodes: Option<Nodes>,
     /// Where those are counted who may not.
-    pub turned_away: Arc<observe::TurnedAway>,
+    pub turned_away: Arc<observe::RejectedConnections>,
 }
 
 /// Those who connect until this node stops. Nothing listens from that moment on: brokers that stop as well see by it that
@@ -50,12 +50,12 @@ pub fn callers(entrance: Entrance, mut stop: watch::Receiver<bool>) -> ReceiverS
         callers,
     });
     tokio::spawn(async move {
-        let mut door = Door::new("controller", listener);
+        let mut door = Acceptor::new("controller", listener);
         // Whoever has not said who he is when this ends is not waited for.
         let mut greetings = JoinSet::new();
         loop {
             let (stream, address, room) = tokio::select! {
-                next = door.next() => next,
+                next = door.accept() => next,
                 _ = stop.wait_for(|stop| *stop) => return,
                 () = greeter.callers.closed() => return,
             };
@@ -66,13 +66,13 @@ pub fn callers(entrance: Entrance, mut stop: watch::Receiver<bool>) -> ReceiverS
                     greetings.spawn(greeting);
                 }
                 FdHeadroom::Reserved => {
-                    door.runs_short();
+                    door.warn_out_of_fds();
                     greetings.spawn(async move {
                         // Out of time: the connection is closed.
                         let _ = tokio::time::timeout(SILENCE_MAX, greeting).await;
                     });
                 }
-                FdHeadroom::Exhausted => door.runs_short(),
+                FdHeadroom::Exhausted => door.warn_out_of_fds(),
             }
         }
     });
@@ -83,7 +83,7 @@ pub fn callers(entrance: Entrance, mut stop: watch::Receiver<bool>) -> ReceiverS
 struct Greeter {
     gate: Gate,
     name: String,
-    turned_away: Arc<observe::TurnedAway>,
+    turned_away: Arc<observe::RejectedConnections>,
     callers: mpsc::Sender<io::Result<Called>>,
 }
 
@@ -93,7 +93,9 @@ impl Greeter {
             // The server lives until this node stops.
             Ok(called) => drop(self.callers.send(Ok(called)).await),
             Err(TurnedAway::Left) => tracing::debug!(%address, "a caller said nothing"),
-            Err(why) => self.turned_away.note(&self.name, address.ip(), why.kind(), &why),
+            Err(why) => self
+                .turned_away
+                .record(&self.name, address.ip(), why.kind(), &why),
         }
     }
 }

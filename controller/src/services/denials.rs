@@ -6,10 +6,10 @@ use controller_core::command::Reply;
 use controller_core::refusal::Refusal;
 use controller_core::requester::Requester;
 use metadata::access::{CLUSTER_NAME, Operation, ResourceType};
-use observe::{Denials, Denied};
+use observe::{Denial, DenialLog};
 
 /// Notes every denial in what came of a command.
-pub(super) fn note(denials: &Denials, requester: &Requester, result: &Result<Reply, Refusal>) {
+pub(super) fn note(denials: &DenialLog, requester: &Requester, result: &Result<Reply, Refusal>) {
     let refusals = match result {
         Ok(reply) => refusals(reply),
         Err(refusal) => vec![refusal],
@@ -20,7 +20,7 @@ pub(super) fn note(denials: &Denials, requester: &Requester, result: &Result<Rep
     }
     let principal = requester.principal.to_string();
     for (operation, resource_type, name) in denied {
-        denials.note(Denied {
+        denials.record(Denial {
             principal: &principal,
             from: requester.host,
             operation: operation.name(),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use host::{Clock, Entropy};
 use ids::{BrokerEpoch, BrokerId};
 use millrace_proto::v1;
-use observe::Denials;
+use observe::DenialLog;
 use parking_lot::Mutex;
 use tls::Tls;
 
@@ -40,7 +40,7 @@ pub struct Desk {
     /// The keys and certificates of this controller.
     pub held: Vec<Arc<Tls>>,
     /// What is denied to clients.
-    pub denials: Arc<Denials>,
+    pub denials: Arc<DenialLog>,
     /// Brokers that follow.
     pub observers: Mutex<Observers>,
     /// Brokers whose logs belong to another cluster: the epoch that each had then, and how that is known.

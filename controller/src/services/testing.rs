@@ -8,7 +8,7 @@ use std::time::Duration;
 use host::{Disk, OsClock, OsDisk, OsEntropy};
 use ids::{ControllerId, Term};
 use metadata::image::Image;
-use observe::{Denials, Metrics};
+use observe::{DenialLog, Metrics};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
@@ -46,7 +46,7 @@ pub async fn desk(dir: &Path, active: watch::Receiver<Option<Term>>, space: watc
     let clock = Arc::new(OsClock::new());
     Desk {
         doubted: Arc::default(),
-        denials: Arc::new(Denials::new(&Metrics::new(clock.clone()), clock.clone())),
+        denials: Arc::new(DenialLog::new(&Metrics::new(clock.clone()), clock.clone())),
         inbox: Inbox::new(clock.clone(), active, space).0,
         published: Arc::new(Published::new(Image::default())),
         history: crate::history::History::default(),

@@ -20,11 +20,11 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
-    observe::say_panics();
+    observe::install_panic_hook();
     let arguments = Arguments::parse();
     // Thousands of idle replicas would take several times the memory.
     let small_pages = host::disable_huge_pages();
-    let (levels, reload) = tracing_subscriber::reload::Layer::new(observe::log_levels("info"));
+    let (levels, reload) = tracing_subscriber::reload::Layer::new(observe::log_filter("info"));
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(observe::stderr)
         .with_ansi(host::stderr_supports_color());

@@ -24,14 +24,14 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
-    observe::say_panics();
+    observe::install_panic_hook();
     let arguments = Arguments::parse();
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(observe::stderr)
         .with_ansi(host::stderr_supports_color())
         .with_target(false);
     tracing_subscriber::registry()
-        .with(observe::log_levels(LOG_LEVELS))
+        .with(observe::log_filter(LOG_LEVELS))
         .with(lines)
         .init();
     arguments.node.carry_out("millrace-controller", run)

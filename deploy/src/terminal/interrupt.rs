@@ -14,7 +14,7 @@ impl Interrupt {
     /// # Errors
     /// When the machine does not deliver signals.
     pub fn new() -> Result<Self, Failure> {
-        Self::of(Signals::that_stop())
+        Self::of(Signals::install_stop_only())
     }
 
     /// For a command that others depend on: no signal ends the process that people send out of habit.
@@ -22,7 +22,7 @@ impl Interrupt {
     /// # Errors
     /// As [`Self::new`].
     pub fn of_nodes() -> Result<Self, Failure> {
-        Self::of(Signals::take_over())
+        Self::of(Signals::install())
     }
 
     fn of(signals: std::io::Result<Signals>) -> Result<Self, Failure> {
@@ -32,6 +32,6 @@ impl Interrupt {
 
     /// Comes back when the next signal has come.
     pub async fn next(&mut self) {
-        self.0.stop().await;
+        self.0.wait_for_stop().await;
     }
 }

@@ -45,15 +45,15 @@ pub fn wait_for_nobody() {
 /// Lets out what was said and not waited for.
 pub fn settle() {
     if WAITS_FOR_NOBODY.load(Ordering::Relaxed) {
-        observe::stdout().settle();
-        observe::stderr().settle();
+        observe::stdout().drain();
+        observe::stderr().drain();
     }
 }
 
 /// A line of the answer.
 pub fn say(line: &str) {
     if WAITS_FOR_NOBODY.load(Ordering::Relaxed) {
-        return observe::stdout().say(format!("{line}\n").as_bytes());
+        return observe::stdout().write_line(format!("{line}\n").as_bytes());
     }
     let _ = writeln!(Answers, "{line}");
 }
@@ -61,7 +61,7 @@ pub fn say(line: &str) {
 /// A line about what goes on or what is wrong.
 pub fn tell(line: &str) {
     if WAITS_FOR_NOBODY.load(Ordering::Relaxed) {
-        return observe::stderr().say(format!("{line}\n").as_bytes());
+        return observe::stderr().write_line(format!("{line}\n").as_bytes());
     }
     let _ = writeln!(io::stderr(), "{line}");
 }

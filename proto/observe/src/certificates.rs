@@ -5,29 +5,29 @@ use std::sync::Arc;
 
 use tls::Tls;
 
-use crate::gathered::Gathered;
+use crate::gathered::Collected;
 use crate::metrics::Metrics;
 
 /// Shows every certificate that these hold beside those that are shown already, for as long as the process lives.
-pub fn certificates(metrics: &Metrics, held: Vec<Arc<Tls>>) {
-    let shown = Arc::clone(&metrics.protected);
+pub fn register_certificates(metrics: &Metrics, configs: Vec<Arc<Tls>>) {
+    let registered = Arc::clone(&metrics.tls_configs);
     let is_first = {
-        let mut shown = shown.lock();
-        let is_first = shown.is_empty() && !held.is_empty();
-        shown.extend(held);
+        let mut registered = registered.lock();
+        let is_first = registered.is_empty() && !configs.is_empty();
+        registered.extend(configs);
         is_first
     };
     if is_first {
-        metrics.gathered(move |gathered| show(&shown.lock(), gathered));
+        metrics.register_collector(move |collected| collect(&registered.lock(), collected));
     }
 }
 
-fn show(held: &[Arc<Tls>], gathered: &mut Gathered) {
+fn collect(configs: &[Arc<Tls>], collected: &mut Collected) {
     // Listeners may share a file.
-    let mut shown = BTreeSet::new();
-    for certificate in held.iter().flat_map(|tls| tls.certificates()) {
-        if shown.insert((certificate.key.clone(), certificate.subject.clone())) {
-            gathered.gauge_of(
+    let mut registered = BTreeSet::new();
+    for certificate in configs.iter().flat_map(|tls| tls.certificates()) {
+        if registered.insert((certificate.key.clone(), certificate.subject.clone())) {
+            collected.gauge_with_labels(
                 "millrace_certificate_expiry_timestamp_seconds",
                 "When a certificate in use ends, in seconds since 1970.",
                 &[("key", &certificate.key), ("subject", &certificate.subject)],
@@ -35,10 +35,10 @@ fn show(held: &[Arc<Tls>], gathered: &mut Gathered) {
             );
         }
     }
-    let refused = held.iter().filter(|tls| tls.trouble().is_some()).count();
-    gathered.gauge(
+    let rejected = configs.iter().filter(|tls| tls.trouble().is_some()).count();
+    collected.gauge(
         "millrace_certificate_replacement_refused",
         "Protections whose replaced key or certificates are not taken: those before are still in use.",
-        refused as f64,
+        rejected as f64,
     );
 }

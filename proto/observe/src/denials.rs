@@ -10,22 +10,22 @@ use ids::Moment;
 use parking_lot::Mutex;
 use tracing::warn;
 
-use crate::gathered::Gathered;
+use crate::gathered::Collected;
 use crate::log_limiter::{KeyedLogLimiter, LogInterval, LogLimiter};
 use crate::metrics::Metrics;
 
 /// So much of a name is told. Only topics have names that are never longer.
-const NAME_CHARS_MAX: usize = 249;
+const MAX_NAME_CHARS: usize = 249;
 
 /// What was denied to this process' clients.
-pub struct Denials {
+pub struct DenialLog {
     clock: Arc<dyn Clock>,
-    held: Arc<Mutex<Held>>,
+    state: Arc<Mutex<DenialState>>,
 }
 
 /// One denial, in Kafka's words.
 #[derive(Clone, Copy, Debug)]
-pub struct Denied<'a> {
+pub struct Denial<'a> {
     /// To whom.
     pub principal: &'a str,
     /// Where he is.
@@ -38,26 +38,26 @@ pub struct Denied<'a> {
     pub name: &'a str,
 }
 
-struct Held {
+struct DenialState {
     /// By operation and type of resource.
     counts: BTreeMap<(&'static str, &'static str), u64>,
-    causes: KeyedLogLimiter<Cause>,
+    causes: KeyedLogLimiter<DenialKey>,
     /// All that there was no room for.
-    others: LogLimiter,
+    overflow: LogLimiter,
 }
 
-impl Default for Held {
+impl Default for DenialState {
     fn default() -> Self {
         Self {
             counts: BTreeMap::new(),
             causes: KeyedLogLimiter::default(),
-            others: LogLimiter::new(Moment::START, LogInterval::MINUTE),
+            overflow: LogLimiter::new(Moment::START, LogInterval::MINUTE),
         }
     }
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Cause {
+struct DenialKey {
     principal: String,
     from: IpAddr,
     operation: &'static str,
@@ -67,71 +67,74 @@ struct Cause {
 
 /// How often it was, where that is to be told now.
 #[derive(Debug, PartialEq, Eq)]
-enum Told {
-    This(u64),
-    Others(u64),
-    Nothing,
+enum LogAction {
+    Single(u64),
+    Overflow(u64),
+    Skip,
 }
 
-impl Denials {
+impl DenialLog {
     /// None yet. Shown as `millrace_requests_denied_total`.
     #[must_use]
-    pub fn new(metrics: &Metrics, clock: Arc<dyn Clock>) -> Denials {
-        let held: Arc<Mutex<Held>> = Arc::default();
-        let shown = Arc::clone(&held);
-        metrics.gathered(move |gathered| shown.lock().show(gathered));
-        Denials { clock, held }
+    pub fn new(metrics: &Metrics, clock: Arc<dyn Clock>) -> DenialLog {
+        let state: Arc<Mutex<DenialState>> = Arc::default();
+        let shared = Arc::clone(&state);
+        metrics.register_collector(move |collected| shared.lock().collect(collected));
+        DenialLog { clock, state }
     }
 
     /// There was one.
-    pub fn note(&self, denied: Denied<'_>) {
-        let told = self.held.lock().note(denied, self.clock.now());
-        let Denied {
+    pub fn record(&self, denial: Denial<'_>) {
+        let action = self.state.lock().record(denial, self.clock.now());
+        let Denial {
             principal,
             from,
             operation,
             resource_type,
             name,
-        } = denied;
-        match told {
-            Told::This(times) => {
-                let name = shortened(name);
+        } = denial;
+        match action {
+            LogAction::Single(times) => {
+                let name = truncate_name(name);
                 warn!(principal, %from, operation, resource_type, name, times, "not allowed");
             }
-            Told::Others(times) => warn!(times, "not allowed: more than can be told one by one"),
-            Told::Nothing => {}
+            LogAction::Overflow(times) => warn!(times, "not allowed: more than can be told one by one"),
+            LogAction::Skip => {}
         }
     }
 }
 
 /// As much of a name as is told, with nothing in it that would begin another line.
-fn shortened(name: &str) -> String {
+fn truncate_name(name: &str) -> String {
     name.chars()
-        .take(NAME_CHARS_MAX)
+        .take(MAX_NAME_CHARS)
         .flat_map(char::escape_debug)
         .collect()
 }
 
-impl Held {
-    fn note(&mut self, denied: Denied<'_>, now: Moment) -> Told {
-        let what = (denied.operation, denied.resource_type);
-        *self.counts.entry(what).or_default() += 1;
-        let cause = Cause {
-            principal: denied.principal.to_owned(),
-            from: denied.from,
-            operation: denied.operation,
-            resource_type: denied.resource_type,
-            name: denied.name.chars().take(NAME_CHARS_MAX).collect(),
+impl DenialState {
+    fn record(&mut self, denial: Denial<'_>, now: Moment) -> LogAction {
+        let key = (denial.operation, denial.resource_type);
+        *self.counts.entry(key).or_default() += 1;
+        let cause = DenialKey {
+            principal: denial.principal.to_owned(),
+            from: denial.from,
+            operation: denial.operation,
+            resource_type: denial.resource_type,
+            name: denial.name.chars().take(MAX_NAME_CHARS).collect(),
         };
         match self.causes.limiter(cause, now) {
-            Some(limiter) => limiter.record(now).map_or(Told::Nothing, Told::This),
-            None => self.others.record(now).map_or(Told::Nothing, Told::Others),
+            Some(limiter) => limiter.record(now).map_or(LogAction::Skip, LogAction::Single),
+            None => self
+                .overflow
+                .record(now)
+                .map_or(LogAction::Skip, LogAction::Overflow),
         }
     }
 
-    fn show(&self, gathered: &mut Gathered) {
+    fn collect(&self, collected: &mut Collected) {
         for ((operation, resource_type), count) in &self.counts {
-            gathered.counter_of(
+            collected.counter_with_labels(
                 "millrace_requests_denied_total",
                 "What clients asked for and may not do, by operation and type of resource.",
                 &[("operation", operation), ("resource_type", resource_type)],
@@ -152,8 +155,8 @@ mod tests {
         Moment::default().after(Duration::from_secs(seconds))
     }
 
-    fn denied(name: &str) -> Denied<'_> {
-        Denied {
+    fn denied(name: &str) -> Denial<'_> {
+        Denial {
             principal: "User:alice",
             from: IpAddr::from([10, 0, 0, 7]),
             operation: "READ",
@@ -164,35 +167,40 @@ mod tests {
 
     #[test]
     fn the_same_is_told_when_it_begins_and_then_once_a_minute_with_how_often_it_was() {
-        let mut held = Held::default();
-        let told: Vec<(u64, u64)> = (0..200)
-            .filter_map(|second| match held.note(denied("orders"), at(second)) {
-                Told::This(times) => Some((second, times)),
+        let mut state = DenialState::default();
+        let action: Vec<(u64, u64)> = (0..200)
+            .filter_map(|second| match state.record(denied("orders"), at(second)) {
+                LogAction::Single(times) => Some((second, times)),
                 _ => None,
             })
             .collect();
-        assert_eq!(told, [(0, 1), (60, 60), (120, 60), (180, 60)]);
-        assert_eq!(held.note(denied("returns"), at(200)), Told::This(1));
-        assert_eq!(held.counts[&("READ", "TOPIC")], 201);
+        assert_eq!(action, [(0, 1), (60, 60), (120, 60), (180, 60)]);
+        assert_eq!(state.record(denied("returns"), at(200)), LogAction::Single(1));
+        assert_eq!(state.counts[&("READ", "TOPIC")], 201);
     }
 
     #[test]
     fn whoever_makes_up_names_takes_no_more_than_so_much_memory_and_is_told_in_one_line() {
-        let mut held = Held::default();
+        let mut state = DenialState::default();
         let name = |n: usize| format!("{n}{}", "x".repeat(30_000));
         for n in 0..KEYS_MAX {
-            assert_eq!(held.note(denied(&name(n)), at(1)), Told::This(1));
+            assert_eq!(state.record(denied(&name(n)), at(1)), LogAction::Single(1));
         }
-        assert_eq!(held.note(denied("one more"), at(1)), Told::Others(1));
-        assert_eq!(held.note(denied("another"), at(2)), Told::Nothing);
-        assert_eq!(held.causes.keys().count(), KEYS_MAX);
-        assert!(held.causes.keys().all(|cause| cause.name.len() <= NAME_CHARS_MAX));
-        assert_eq!(held.note(denied("one more"), at(61)), Told::This(1));
-        assert_eq!(held.causes.keys().count(), 1);
+        assert_eq!(state.record(denied("one more"), at(1)), LogAction::Overflow(1));
+        assert_eq!(state.record(denied("another"), at(2)), LogAction::Skip);
+        assert_eq!(state.causes.keys().count(), KEYS_MAX);
+        assert!(
+            state
+                .causes
+                .keys()
+                .all(|cause| cause.name.len() <= MAX_NAME_CHARS)
+        );
+        assert_eq!(state.record(denied("one more"), at(61)), LogAction::Single(1));
+        assert_eq!(state.causes.keys().count(), 1);
     }
 
     #[test]
     fn a_name_begins_no_line_of_its_own() {
-        assert_eq!(shortened("a\nERROR b"), "a\\nERROR b");
+        assert_eq!(truncate_name("a\nERROR b"), "a\\nERROR b");
     }
 }

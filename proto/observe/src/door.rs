@@ -12,53 +12,53 @@ use tokio::net::TcpStream;
 use tracing::warn;
 
 /// How long accepting pauses when the system gives no connection.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// How often the same is told.
-const TOLD_EVERY: Duration = Duration::from_secs(600);
+const WARN_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Where connections come in.
 #[derive(Debug)]
-pub struct Door {
+pub struct Acceptor {
     listener: Listener,
     name: String,
     clock: OsClock,
-    tell_from: Moment,
+    next_warn_at: Moment,
 }
 
-impl Door {
+impl Acceptor {
     /// The door at a listener; the name is for the operator.
-    pub fn new(name: &str, listener: Listener) -> Door {
+    pub fn new(name: &str, listener: Listener) -> Acceptor {
         let clock = OsClock::new();
-        Door {
+        Acceptor {
             listener,
             name: name.to_owned(),
-            tell_from: clock.now(),
+            next_warn_at: clock.now(),
             clock,
         }
     }
 
     /// The next connection, and how much room it leaves. Where the reserve has begun, the caller lets in only those it
-    /// cannot do without, and says so with [`Self::runs_short`].
-    pub async fn next(&mut self) -> (TcpStream, SocketAddr, FdHeadroom) {
+    /// cannot do without, and says so with [`Self::warn_out_of_fds`].
+    pub async fn accept(&mut self) -> (TcpStream, SocketAddr, FdHeadroom) {
         loop {
             match self.listener.accept().await {
                 Ok((stream, peer)) => {
-                    let room = fd_headroom(&stream);
-                    return (stream, peer, room);
+                    let headroom = fd_headroom(&stream);
+                    return (stream, peer, headroom);
                 }
                 Err(error) => {
-                    if self.is_time_to_tell() {
+                    if self.should_warn() {
                         warn!(%error, listener = %self.name, "cannot accept connections for now; it is tried on");
                     }
-                    tokio::time::sleep(PAUSE).await;
+                    tokio::time::sleep(ACCEPT_BACKOFF).await;
                 }
             }
         }
     }
 
     /// Connections are closed for want of descriptors.
-    pub fn runs_short(&mut self) {
-        if self.is_time_to_tell() {
+    pub fn warn_out_of_fds(&mut self) {
+        if self.should_warn() {
             warn!(
                 listener = %self.name,
                 "clients hold as many connections as the limit of open files allows; others are closed until some leave. The \
@@ -68,12 +68,12 @@ impl Door {
         }
     }
 
-    fn is_time_to_tell(&mut self) -> bool {
+    fn should_warn(&mut self) -> bool {
         let now = self.clock.now();
-        let is_time = self.tell_from <= now;
-        if is_time {
-            self.tell_from = now.after(TOLD_EVERY);
+        let is_due = self.next_warn_at <= now;
+        if is_due {
+            self.next_warn_at = now.after(WARN_INTERVAL);
         }
-        is_time
+        is_due
     }
 }

@@ -25,15 +25,15 @@ use tokio::sync::Semaphore;
 use tokio::task::AbortHandle;
 use tracing::{debug, warn};
 
-use crate::door::Door;
+use crate::door::Acceptor;
 
 /// Connections served at a time. A newcomer takes the place of the oldest: those who hold their connections and take in
 /// nothing must not keep a probe from being answered.
-const CONNECTIONS_MAX: usize = 16;
+const MAX_CONNECTIONS: usize = 16;
 /// Answers to `/metrics` that are put together at a time.
-const GATHERINGS_MAX: usize = 2;
+const MAX_CONCURRENT_SCRAPES: usize = 2;
 /// A connection that says nothing for so long is closed.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const PROMETHEUS_TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 
@@ -42,7 +42,7 @@ const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 pub struct NotReady(pub String);
 
 /// What is asked of a process that is watched.
-pub trait Watched: Send + Sync + 'static {
+pub trait HealthSource: Send + Sync + 'static {
     /// Its metrics in Prometheus' text form.
     ///
     /// # Errors
@@ -53,7 +53,7 @@ pub trait Watched: Send + Sync + 'static {
     ///
     /// # Errors
     /// Why not.
-    fn serves(&self) -> Result<(), NotReady> {
+    fn serving(&self) -> Result<(), NotReady> {
         self.ready()
     }
 
@@ -66,17 +66,17 @@ pub trait Watched: Send + Sync + 'static {
 
 /// An endpoint that is bound and not yet served.
 #[derive(Debug)]
-pub struct Endpoint(Bound);
+pub struct MetricsEndpoint(Bound);
 
 /// Binds `host:port` at every address of the host; port 0 is any.
 ///
 /// # Errors
 /// The system's: the port is taken, the name means nothing, the address is not this machine's.
-pub fn bind(host: &str, port: u16) -> io::Result<Endpoint> {
-    net::bind(Some(host), port)?.at_once().map(Endpoint)
+pub fn bind(host: &str, port: u16) -> io::Result<MetricsEndpoint> {
+    net::bind(Some(host), port)?.at_once().map(MetricsEndpoint)
 }
 
-impl Endpoint {
+impl MetricsEndpoint {
     /// Where it is bound.
     #[must_use]
     pub fn addresses(&self) -> &[SocketAddr] {
@@ -84,7 +84,7 @@ impl Endpoint {
     }
 
     /// Serves for as long as it is polled; never ends. Inside a runtime only.
-    pub async fn serve(self, watched: Arc<dyn Watched>) {
+    pub async fn serve(self, health: Arc<dyn HealthSource>) {
         let listener = match self.0.listen() {
             Ok(listener) => listener,
             Err(error) => {
@@ -92,39 +92,39 @@ impl Endpoint {
                 return;
             }
         };
-        let gatherings = Arc::new(Semaphore::new(GATHERINGS_MAX));
+        let scrapes = Arc::new(Semaphore::new(MAX_CONCURRENT_SCRAPES));
         let mut connections: VecDeque<AbortHandle> = VecDeque::new();
-        let mut door = Door::new("metrics.listener", listener);
+        let mut acceptor = Acceptor::new("metrics.listener", listener);
         loop {
             // They are few, and are answered whatever others hold.
-            let (stream, _, _) = door.next().await;
+            let (stream, _, _) = acceptor.accept().await;
             connections.retain(|connection| !connection.is_finished());
-            if CONNECTIONS_MAX <= connections.len()
+            if MAX_CONNECTIONS <= connections.len()
                 && let Some(oldest) = connections.pop_front()
             {
                 oldest.abort();
             }
-            let asked = Asked {
-                watched: Arc::clone(&watched),
-                gatherings: Arc::clone(&gatherings),
+            let context = HandlerContext {
+                health: Arc::clone(&health),
+                scrapes: Arc::clone(&scrapes),
             };
-            connections.push_back(tokio::spawn(serve_one(stream, asked)).abort_handle());
+            connections.push_back(tokio::spawn(serve_connection(stream, context)).abort_handle());
         }
     }
 }
 
 /// Who answers.
 #[derive(Clone)]
-struct Asked {
-    watched: Arc<dyn Watched>,
-    gatherings: Arc<Semaphore>,
+struct HandlerContext {
+    health: Arc<dyn HealthSource>,
+    scrapes: Arc<Semaphore>,
 }
 
-async fn serve_one(stream: TcpStream, asked: Asked) {
-    let service = service_fn(move |request| answer(asked.clone(), request));
+async fn serve_connection(stream: TcpStream, context: HandlerContext) {
+    let service = service_fn(move |request| handle_request(context.clone(), request));
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(SILENCE_MAX)
+        .header_read_timeout(IDLE_TIMEOUT)
         .serve_connection(TokioIo::new(stream), service)
         .await;
     if let Err(error) = served {
@@ -132,58 +132,61 @@ async fn serve_one(stream: TcpStream, asked: Asked) {
     }
 }
 
-async fn answer(asked: Asked, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn handle_request(
+    context: HandlerContext,
+    request: Request<Incoming>,
+) -> Result<Response<Full<Bytes>>, Infallible> {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
-        let mut refused = text(StatusCode::METHOD_NOT_ALLOWED, "only GET is answered\n".into());
+        let mut response = text_response(StatusCode::METHOD_NOT_ALLOWED, "only GET is answered\n".into());
         let allowed = hyper::header::HeaderValue::from_static("GET, HEAD");
-        refused.headers_mut().insert(ALLOW, allowed);
-        return Ok(refused);
+        response.headers_mut().insert(ALLOW, allowed);
+        return Ok(response);
     }
     Ok(match request.uri().path() {
-        "/livez" => text(StatusCode::OK, "alive\n".into()),
-        "/servingz" => probed(asked.watched.serves(), "serving"),
-        "/readyz" => probed(asked.watched.ready(), "ready"),
-        "/metrics" => match gather(asked).await {
-            Ok(metrics) => typed(StatusCode::OK, PROMETHEUS_TEXT, metrics),
-            Err(why) => text(StatusCode::INTERNAL_SERVER_ERROR, format!("{why}\n")),
+        "/livez" => text_response(StatusCode::OK, "alive\n".into()),
+        "/servingz" => probe_response(context.health.serving(), "serving"),
+        "/readyz" => probe_response(context.health.ready(), "ready"),
+        "/metrics" => match scrape(context).await {
+            Ok(metrics) => response_with_type(StatusCode::OK, PROMETHEUS_TEXT, metrics),
+            Err(reason) => text_response(StatusCode::INTERNAL_SERVER_ERROR, format!("{reason}\n")),
         },
-        _ => text(
+        _ => text_response(
             StatusCode::NOT_FOUND,
             "/metrics, /livez, /servingz and /readyz are answered\n".into(),
         ),
     })
 }
 
-fn probed(found: Result<(), NotReady>, good: &str) -> Response<Full<Bytes>> {
-    match found {
-        Ok(()) => text(StatusCode::OK, format!("{good}\n")),
-        Err(NotReady(why)) => text(StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")),
+fn probe_response(result: Result<(), NotReady>, ok_body: &str) -> Response<Full<Bytes>> {
+    match result {
+        Ok(()) => text_response(StatusCode::OK, format!("{ok_body}\n")),
+        Err(NotReady(reason)) => text_response(StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")),
     }
 }
 
 /// Gathering looks at every partition and at files of the system: not on a thread that serves sockets.
-async fn gather(asked: Asked) -> Result<String, String> {
-    let place = asked.gatherings.acquire_owned().await;
-    let place = place.map_err(|error| error.to_string())?;
-    let watched = asked.watched;
-    let gathering = move || {
+async fn scrape(context: HandlerContext) -> Result<String, String> {
+    let permit = context.scrapes.acquire_owned().await;
+    let permit = permit.map_err(|error| error.to_string())?;
+    let health = context.health;
+    let task = move || {
         // Held to the end, also when whoever asked has gone.
-        let _place = place;
-        watched.metrics()
+        let _permit = permit;
+        health.metrics()
     };
-    tokio::task::spawn_blocking(gathering)
+    tokio::task::spawn_blocking(task)
         .await
         .unwrap_or_else(|error| Err(error.to_string()))
 }
 
-fn text(status: StatusCode, words: String) -> Response<Full<Bytes>> {
-    typed(status, PLAIN_TEXT, words)
+fn text_response(status: StatusCode, body: String) -> Response<Full<Bytes>> {
+    response_with_type(status, PLAIN_TEXT, body)
 }
 
-fn typed(status: StatusCode, form: &'static str, words: String) -> Response<Full<Bytes>> {
-    let mut response = Response::new(Full::new(Bytes::from(words)));
+fn response_with_type(status: StatusCode, content_type: &'static str, body: String) -> Response<Full<Bytes>> {
+    let mut response = Response::new(Full::new(Bytes::from(body)));
     *response.status_mut() = status;
-    let form = hyper::header::HeaderValue::from_static(form);
-    response.headers_mut().insert(CONTENT_TYPE, form);
+    let content_type = hyper::header::HeaderValue::from_static(content_type);
+    response.headers_mut().insert(CONTENT_TYPE, content_type);
     response
 }

@@ -4,27 +4,27 @@ use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricT
 
 /// What was found out so far.
 #[derive(Default)]
-pub struct Gathered {
+pub struct Collected {
     families: Vec<MetricFamily>,
 }
 
-impl Gathered {
+impl Collected {
     /// A number that goes up and down.
     pub fn gauge(&mut self, name: &str, help: &str, value: f64) {
-        self.gauge_of(name, help, &[], value);
+        self.gauge_with_labels(name, help, &[], value);
     }
 
     /// The same with labels, of whose values there must be few.
-    pub fn gauge_of(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
+    pub fn gauge_with_labels(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
         let mut gauge = Gauge::default();
         gauge.set_value(value);
-        let mut metric = labelled(labels);
+        let mut metric = metric_with_labels(labels);
         metric.set_gauge(gauge);
         self.put(name, help, MetricType::GAUGE, metric);
     }
 
     /// Something that only goes up; its name ends with `_total`.
-    pub fn counter_of(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: u64) {
+    pub fn counter_with_labels(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: u64) {
         self.put_counter(name, help, labels, value as f64);
     }
 
@@ -36,7 +36,7 @@ impl Gathered {
     fn put_counter(&mut self, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
         let mut counter = Counter::default();
         counter.set_value(value);
-        let mut metric = labelled(labels);
+        let mut metric = metric_with_labels(labels);
         metric.set_counter(counter);
         self.put(name, help, MetricType::COUNTER, metric);
     }
@@ -61,7 +61,7 @@ impl Gathered {
     }
 }
 
-pub(crate) fn labelled(labels: &[(&str, &str)]) -> Metric {
+pub(crate) fn metric_with_labels(labels: &[(&str, &str)]) -> Metric {
     let mut metric = Metric::default();
     let pairs = labels.iter().map(|(name, value)| {
         let mut pair = LabelPair::default();

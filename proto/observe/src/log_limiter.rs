@@ -30,7 +30,7 @@ impl LogInterval {
 /// Limits the log lines about one repeating event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogLimiter {
-    due: Moment,
+    next_log_at: Moment,
     interval: LogInterval,
     unlogged: u64,
     has_logged: bool,
@@ -41,7 +41,7 @@ impl LogLimiter {
     #[must_use]
     pub fn new(due: Moment, interval: LogInterval) -> Self {
         Self {
-            due,
+            next_log_at: due,
             interval,
             unlogged: 0,
             has_logged: false,
@@ -51,10 +51,10 @@ impl LogLimiter {
     /// Counts an event. If a line is due, returns the number of events since the last line.
     pub fn record(&mut self, now: Moment) -> Option<u64> {
         self.unlogged += 1;
-        if now < self.due {
+        if now < self.next_log_at {
             return None;
         }
-        self.due = now.after(self.interval.first);
+        self.next_log_at = now.after(self.interval.first);
         self.interval.first = (self.interval.first * 2).min(self.interval.max);
         self.has_logged = true;
         Some(std::mem::take(&mut self.unlogged))
@@ -87,7 +87,7 @@ impl<K: Ord> KeyedLogLimiter<K> {
     /// Returns the limiter of a key, or `None` while [`KEYS_MAX`] other keys are being suppressed.
     pub fn limiter(&mut self, key: K, now: Moment) -> Option<&mut LogLimiter> {
         if !self.limiters.contains_key(&key) && KEYS_MAX <= self.limiters.len() {
-            self.limiters.retain(|_, limiter| now < limiter.due);
+            self.limiters.retain(|_, limiter| now < limiter.next_log_at);
             if KEYS_MAX <= self.limiters.len() {
                 return None;
             }

@@ -3,14 +3,14 @@
 use tracing_subscriber::filter::Targets;
 
 /// The levels of `RUST_LOG`, such as `debug` or `info,broker=debug`; `default` where it is not set, empty or no such list.
-pub fn log_levels(default: &str) -> Targets {
-    let chosen = std::env::var("RUST_LOG").unwrap_or_default();
-    let default = || levels(default).expect("the levels of this program are right");
-    levels(&chosen).unwrap_or_else(default)
+pub fn log_filter(default: &str) -> Targets {
+    let configured = std::env::var("RUST_LOG").unwrap_or_default();
+    let default = || parse_filter(default).expect("the levels of this program are right");
+    parse_filter(&configured).unwrap_or_else(default)
 }
 
 /// People write blanks behind commas, and leave one at the end.
-fn levels(list: &str) -> Option<Targets> {
+fn parse_filter(list: &str) -> Option<Targets> {
     let parts: Vec<&str> = list
         .split(',')
         .map(str::trim)
@@ -29,17 +29,17 @@ mod tests {
 
     #[test]
     fn parts_have_levels_of_their_own() {
-        let chosen = levels("info, broker=debug,").unwrap();
-        assert!(chosen.would_enable("broker::node", &Level::DEBUG));
-        assert!(!chosen.would_enable("controller", &Level::DEBUG));
-        assert!(chosen.would_enable("controller", &Level::INFO));
-        assert!(!levels("off").unwrap().would_enable("broker", &Level::ERROR));
+        let configured = parse_filter("info, broker=debug,").unwrap();
+        assert!(configured.would_enable("broker::node", &Level::DEBUG));
+        assert!(!configured.would_enable("controller", &Level::DEBUG));
+        assert!(configured.would_enable("controller", &Level::INFO));
+        assert!(!parse_filter("off").unwrap().would_enable("broker", &Level::ERROR));
     }
 
     #[test]
     fn what_is_no_list_of_levels_chooses_nothing() {
         for text in ["", " ", ",", "info=loud", "a=b=c"] {
-            assert!(levels(text).is_none(), "{text}");
+            assert!(parse_filter(text).is_none(), "{text}");
         }
     }
 }

@@ -9,9 +9,9 @@ use prometheus::core::Collector;
 use prometheus::{Opts, Registry, TextEncoder};
 use tls::Tls;
 
-use crate::endpoint::Watched;
-use crate::gathered::Gathered;
-use crate::times::{Times, TimesGroup};
+use crate::endpoint::HealthSource;
+use crate::gathered::Collected;
+use crate::times::{LatencyHistogram, LatencyHistogramVec};
 
 /// Counts up. A clone counts the same.
 pub type Counter = prometheus::IntCounter;
@@ -23,16 +23,16 @@ pub type Gauge = prometheus::IntGauge;
 #[derive(Clone)]
 pub struct Metrics {
     registry: Registry,
-    gatherers: Arc<Mutex<Vec<Gatherer>>>,
+    collectors: Arc<Mutex<Vec<CollectFn>>>,
     /// Names, each with the one under which it was released.
-    renamed: Arc<Mutex<Vec<(String, String)>>>,
+    aliases: Arc<Mutex<Vec<(String, String)>>>,
     /// Whose certificates are shown.
-    pub(crate) protected: Arc<Mutex<Vec<Arc<Tls>>>>,
+    pub(crate) tls_configs: Arc<Mutex<Vec<Arc<Tls>>>>,
     clock: Arc<dyn Clock>,
 }
 
 /// Finds numbers out when somebody looks.
-type Gatherer = Box<dyn Fn(&mut Gathered) + Send>;
+type CollectFn = Box<dyn Fn(&mut Collected) + Send>;
 
 impl fmt::Debug for Metrics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -46,12 +46,12 @@ impl Metrics {
     pub fn new(clock: Arc<dyn Clock>) -> Metrics {
         let metrics = Metrics {
             registry: Registry::new(),
-            gatherers: Arc::default(),
-            renamed: Arc::default(),
-            protected: Arc::default(),
+            collectors: Arc::default(),
+            aliases: Arc::default(),
+            tls_configs: Arc::default(),
             clock,
         };
-        metrics.gathered(of_process);
+        metrics.register_collector(collect_process_metrics);
         metrics
     }
 
@@ -60,65 +60,65 @@ impl Metrics {
     /// # Panics
     /// If the name is taken or is no name, here and below: names are constants of the caller.
     pub fn counter(&self, name: &str, help: &str) -> Counter {
-        self.kept(Counter::new(name, help))
+        self.registered(Counter::new(name, help))
     }
 
     /// A counter that has siblings with other values of the label.
-    pub fn counter_of(&self, name: &str, help: &str, label: (&str, &str)) -> Counter {
-        self.kept(Counter::with_opts(
+    pub fn counter_with_label(&self, name: &str, help: &str, label: (&str, &str)) -> Counter {
+        self.registered(Counter::with_opts(
             Opts::new(name, help).const_label(label.0, label.1),
         ))
     }
 
     /// A number that whoever changes it sets.
     pub fn gauge(&self, name: &str, help: &str) -> Gauge {
-        self.kept(Gauge::new(name, help))
+        self.registered(Gauge::new(name, help))
     }
 
     /// The same, with siblings that have other values of the label.
-    pub fn gauge_of(&self, name: &str, help: &str, label: (&str, &str)) -> Gauge {
-        self.kept(Gauge::with_opts(
+    pub fn gauge_with_label(&self, name: &str, help: &str, label: (&str, &str)) -> Gauge {
+        self.registered(Gauge::with_opts(
             Opts::new(name, help).const_label(label.0, label.1),
         ))
     }
 
     /// How long something takes, in milliseconds: count, sum, and quantiles of the last one to two minutes.
-    pub fn times(&self, name: &str, help: &str) -> Arc<Times> {
-        let group = self.times_of(name, help, "");
-        group.of("")
+    pub fn histogram(&self, name: &str, help: &str) -> Arc<LatencyHistogram> {
+        let group = self.histogram_vec(name, help, "");
+        group.with_label("")
     }
 
     /// The same for each value of a label; a value that was never asked for is not shown. With an empty name of the
     /// label there is none.
-    pub fn times_of(&self, name: &str, help: &str, label: &str) -> TimesGroup {
-        let group = TimesGroup::new(name, help, label, Arc::clone(&self.clock));
+    pub fn histogram_vec(&self, name: &str, help: &str, label: &str) -> LatencyHistogramVec {
+        let group = LatencyHistogramVec::new(name, help, label, Arc::clone(&self.clock));
         self.register(group.clone());
         group
     }
 
     /// Numbers that are found out together, when somebody looks.
-    pub fn gathered(&self, gather: impl Fn(&mut Gathered) + Send + 'static) {
-        self.gatherers.lock().push(Box::new(gather));
+    pub fn register_collector(&self, collect: impl Fn(&mut Collected) + Send + 'static) {
+        self.collectors.lock().push(Box::new(collect));
     }
 
     /// Shows a metric once more, under the name that a release gave it: dashboards and alerts were written against that.
-    pub fn released_as(&self, name: &str, released: &str) {
-        self.renamed.lock().push((name.to_owned(), released.to_owned()));
+    pub fn add_alias(&self, name: &str, alias: &str) {
+        self.aliases.lock().push((name.to_owned(), alias.to_owned()));
     }
 
     /// Shows what the readiness probe is told, for as long as there is somebody to ask.
-    pub fn readiness_of(&self, watched: Weak<impl Watched>) {
-        self.gathered(move |gathered| {
-            let is_ready = watched.upgrade().is_some_and(|watched| watched.ready().is_ok());
+    pub fn register_readiness(&self, health: Weak<impl HealthSource>) {
+        self.register_collector(move |collected| {
+            let is_ready = health.upgrade().is_some_and(|health| health.ready().is_ok());
             let help = "1 while the node is ready; /readyz says why it is not.";
-            gathered.gauge("millrace_ready", help, f64::from(u8::from(is_ready)));
+            collected.gauge("millrace_ready", help, f64::from(u8::from(is_ready)));
         });
     }
 
-    fn kept<C: Collector + Clone + 'static>(&self, made: prometheus::Result<C>) -> C {
-        let made = made.expect("the name is a good one");
-        self.register(made.clone());
-        made
+    fn registered<C: Collector + Clone + 'static>(&self, metric: prometheus::Result<C>) -> C {
+        let metric = metric.expect("the name is a good one");
+        self.register(metric.clone());
+        metric
     }
 
     fn register(&self, collector: impl Collector + 'static) {
@@ -130,16 +130,16 @@ impl Metrics {
     ///
     /// # Errors
     /// When something that was gathered has no form, for people.
-    pub fn text(&self) -> Result<String, String> {
+    pub fn encode(&self) -> Result<String, String> {
         let mut families = self.registry.gather();
-        let mut gathered = Gathered::default();
-        for gather in &*self.gatherers.lock() {
-            gather(&mut gathered);
+        let mut collected = Collected::default();
+        for collect in &*self.collectors.lock() {
+            collect(&mut collected);
         }
-        families.extend(gathered.into_families());
-        for (name, released) in &*self.renamed.lock() {
+        families.extend(collected.into_families());
+        for (name, alias) in &*self.aliases.lock() {
             if let Some(mut family) = families.iter().find(|family| family.name() == name).cloned() {
-                family.set_name(released.clone());
+                family.set_name(alias.clone());
                 family.set_help(format!("The same as {name}."));
                 families.push(family);
             }
@@ -151,7 +151,7 @@ impl Metrics {
 }
 
 /// Under the names that every Prometheus client uses, and Kafka for its disks.
-fn of_process(gathered: &mut Gathered) {
+fn collect_process_metrics(collected: &mut Collected) {
     let Ok(usage) = host::process_usage() else {
         return;
     };
@@ -170,9 +170,9 @@ fn of_process(gathered: &mut Gathered) {
         ("process_threads", "Threads.", usage.threads as f64),
     ];
     for (name, help, value) in rows {
-        gathered.gauge(name, help, value);
+        collected.gauge(name, help, value);
     }
-    gathered.seconds_total(
+    collected.seconds_total(
         "process_cpu_seconds_total",
         "Processor time of all threads.",
         usage.cpu.as_secs_f64(),
@@ -180,12 +180,12 @@ fn of_process(gathered: &mut Gathered) {
     let Some((read, written)) = usage.disk_bytes else {
         return;
     };
-    for (way, help, bytes) in [
+    for (direction, help, bytes) in [
         ("read", "Bytes read from disks.", read),
         ("write", "Bytes written to disks.", written),
     ] {
-        gathered.gauge(
-            &format!("kafka_server_kafkaserver_linux_disk_{way}_bytes"),
+        collected.gauge(
+            &format!("kafka_server_kafkaserver_linux_disk_{direction}_bytes"),
             help,
             bytes as f64,
         );

@@ -8,18 +8,18 @@ use crate::outlet;
 
 /// Says panics where the log goes. The usual way waits for whoever reads standard error, with a lock held that every other
 /// panic needs.
-pub fn say_panics() {
+pub fn install_panic_hook() {
     std::panic::set_hook(Box::new(|panic| {
         let thread = std::thread::current();
         let name = thread.name().unwrap_or("<unnamed>");
-        let mut said = format!("thread '{name}' {panic}\n");
+        let mut message = format!("thread '{name}' {panic}\n");
         // As `RUST_BACKTRACE` says.
         let trace = Backtrace::capture();
         if trace.status() == BacktraceStatus::Captured {
-            said += &format!("stack backtrace:\n{trace}");
+            message += &format!("stack backtrace:\n{trace}");
         }
-        outlet::stderr().say(said.as_bytes());
+        outlet::stderr().write_line(message.as_bytes());
         // It may be the last thing that this process does.
-        outlet::stderr().settle_briefly();
+        outlet::stderr().drain_briefly();
     }));
 }

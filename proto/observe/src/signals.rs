@@ -13,11 +13,11 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tracing::info;
 
 /// What asks to stop.
-const STOPS: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::HUP];
+const STOP_SIGNALS: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::HUP];
 
 /// What would end a process that says nothing about it. The last one tells a write that its file may not become larger,
 /// and the write fails with that.
-const HABITS: [Signal; 9] = [
+const IGNORED_SIGNALS: [Signal; 9] = [
     Signal::QUIT,
     Signal::USR1,
     Signal::USR2,
@@ -30,14 +30,14 @@ const HABITS: [Signal; 9] = [
 ];
 
 /// More requests to stop than that say nothing new.
-const WAITING_MAX: usize = 4;
+const MAX_PENDING: usize = 4;
 
 /// The requests to stop.
 #[derive(Debug)]
 pub struct Signals {
-    asked: Receiver<()>,
+    receiver: Receiver<()>,
     /// Of those who listen; held here too, so that there is never none.
-    _asks: Sender<()>,
+    _sender: Sender<()>,
 }
 
 impl Signals {
@@ -45,12 +45,12 @@ impl Signals {
     ///
     /// # Errors
     /// The system's.
-    pub fn take_over() -> io::Result<Signals> {
-        let signals = Signals::that_stop()?;
-        for habit in HABITS {
-            listen(habit, move || {
+    pub fn install() -> io::Result<Signals> {
+        let signals = Signals::install_stop_only()?;
+        for ignored in IGNORED_SIGNALS {
+            listen(ignored, move || {
                 info!(
-                    signal = habit.as_raw(),
+                    signal = ignored.as_raw(),
                     "nothing is done on this signal. SIGTERM stops in order; logs go to standard error, and whoever writes \
                      them to a file may take a new one at any time"
                 );
@@ -63,38 +63,41 @@ impl Signals {
     ///
     /// # Errors
     /// The system's.
-    pub fn that_stop() -> io::Result<Signals> {
-        let (asks, asked) = channel(WAITING_MAX);
-        let is_asked = Arc::new(AtomicBool::new(false));
-        for stop in STOPS {
+    pub fn install_stop_only() -> io::Result<Signals> {
+        let (sender, receiver) = channel(MAX_PENDING);
+        let is_requested = Arc::new(AtomicBool::new(false));
+        for stop in STOP_SIGNALS {
             if stop == Signal::HUP && host::ignores_signal(stop.as_raw()) {
                 continue;
             }
-            let (asks, is_asked) = (asks.clone(), Arc::clone(&is_asked));
+            let (sender, is_requested) = (sender.clone(), Arc::clone(&is_requested));
             listen(stop, move || {
-                let was_asked = is_asked.swap(true, Ordering::Relaxed);
+                let was_requested = is_requested.swap(true, Ordering::Relaxed);
                 // A terminal that is closed sends it once itself and once by its shell, and systemd sends it behind SIGTERM:
                 // none of them means to ask again.
-                if stop != Signal::HUP || !was_asked {
+                if stop != Signal::HUP || !was_requested {
                     // One too many says nothing new.
-                    let _ = asks.try_send(());
+                    let _ = sender.try_send(());
                 }
             })?;
         }
-        Ok(Signals { asked, _asks: asks })
+        Ok(Signals {
+            receiver,
+            _sender: sender,
+        })
     }
 
     /// Waits for the next request to stop.
-    pub async fn stop(&mut self) {
-        self.asked.recv().await;
+    pub async fn wait_for_stop(&mut self) {
+        self.receiver.recv().await;
     }
 }
 
-fn listen(kind: Signal, mut came: impl FnMut() + Send + 'static) -> io::Result<()> {
+fn listen(kind: Signal, mut on_signal: impl FnMut() + Send + 'static) -> io::Result<()> {
     let mut signals = signal(SignalKind::from_raw(kind.as_raw()))?;
     tokio::spawn(async move {
         while signals.recv().await.is_some() {
-            came();
+            on_signal();
         }
     });
     Ok(())
@@ -109,9 +112,9 @@ mod tests {
     /// A node ended on the spot, as by a power cut, when its terminal was closed or somebody wanted a thread dump.
     #[tokio::test]
     async fn what_asks_to_stop_is_heard_and_habits_end_nothing() {
-        let mut signals = Signals::take_over().unwrap();
-        for habit in HABITS {
-            kill_process(getpid(), habit).unwrap();
+        let mut signals = Signals::install().unwrap();
+        for ignored in IGNORED_SIGNALS {
+            kill_process(getpid(), ignored).unwrap();
         }
         // Whoever runs the tests may have chosen that they survive a terminal.
         let first = match host::ignores_signal(Signal::HUP.as_raw()) {
@@ -120,11 +123,11 @@ mod tests {
         };
         for stop in [first, Signal::INT, Signal::TERM] {
             kill_process(getpid(), stop).unwrap();
-            signals.stop().await;
+            signals.wait_for_stop().await;
             kill_process(getpid(), Signal::HUP).unwrap();
         }
         assert!(
-            signals.asked.try_recv().is_err(),
+            signals.receiver.try_recv().is_err(),
             "no habit asks, and SIGHUP never asks again"
         );
     }

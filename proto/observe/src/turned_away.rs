@@ -12,7 +12,7 @@ use ids::Moment;
 use parking_lot::Mutex;
 use tracing::warn;
 
-use crate::gathered::Gathered;
+use crate::gathered::Collected;
 use crate::log_limiter::{KeyedLogLimiter, LogInterval};
 use crate::metrics::Metrics;
 
@@ -22,19 +22,19 @@ const INTERVAL: LogInterval = LogInterval {
 };
 
 /// Those who were turned away by this process.
-pub struct TurnedAway {
+pub struct RejectedConnections {
     clock: Arc<dyn Clock>,
-    held: Arc<Mutex<Held>>,
+    state: Arc<Mutex<RejectionState>>,
 }
 
-struct Held {
+struct RejectionState {
     /// By listener and reason.
     counts: BTreeMap<(String, &'static str), u64>,
     /// By listener, where from, and what is said of it: who mends one mistake and makes another is told of that at once.
     causes: KeyedLogLimiter<(String, IpAddr, String)>,
 }
 
-impl Default for Held {
+impl Default for RejectionState {
     fn default() -> Self {
         Self {
             counts: BTreeMap::new(),
@@ -43,41 +43,41 @@ impl Default for Held {
     }
 }
 
-impl TurnedAway {
+impl RejectedConnections {
     /// Nobody yet. Shown as `millrace_connections_refused_total`.
     #[must_use]
-    pub fn new(metrics: &Metrics, clock: Arc<dyn Clock>) -> TurnedAway {
-        let held: Arc<Mutex<Held>> = Arc::default();
-        let shown = Arc::clone(&held);
-        metrics.gathered(move |gathered| shown.lock().show(gathered));
-        TurnedAway { clock, held }
+    pub fn new(metrics: &Metrics, clock: Arc<dyn Clock>) -> RejectedConnections {
+        let state: Arc<Mutex<RejectionState>> = Arc::default();
+        let shared = Arc::clone(&state);
+        metrics.register_collector(move |collected| shared.lock().collect(collected));
+        RejectedConnections { clock, state }
     }
 
     /// Somebody was. `reason` is one of a few words, `why` says it to people, with what to do.
-    pub fn note(&self, listener: &str, from: IpAddr, reason: &'static str, why: &dyn Display) {
+    pub fn record(&self, listener: &str, from: IpAddr, reason: &'static str, why: &dyn Display) {
         let (why, now) = (why.to_string(), self.clock.now());
-        let mut held = self.held.lock();
-        held.count(listener, reason);
-        if let Some(times) = held.note(listener, from, &why, now) {
+        let mut state = self.state.lock();
+        state.count(listener, reason);
+        if let Some(times) = state.record(listener, from, &why, now) {
             warn!(listener, %from, why, times, "a connection was refused");
         }
     }
 }
 
-impl Held {
+impl RejectionState {
     fn count(&mut self, listener: &str, reason: &'static str) {
         *self.counts.entry((listener.to_owned(), reason)).or_default() += 1;
     }
 
     /// How often it was since it was told last, where it is to be told now.
-    fn note(&mut self, listener: &str, from: IpAddr, why: &str, now: Moment) -> Option<u64> {
+    fn record(&mut self, listener: &str, from: IpAddr, why: &str, now: Moment) -> Option<u64> {
         self.causes
             .record((listener.to_owned(), from, why.to_owned()), now)
     }
 
-    fn show(&self, gathered: &mut Gathered) {
+    fn collect(&self, collected: &mut Collected) {
         for ((listener, reason), count) in &self.counts {
-            gathered.counter_of(
+            collected.counter_with_labels(
                 "millrace_connections_refused_total",
                 "Connections refused before a word of them was taken, by reason.",
                 &[("listener", listener), ("reason", reason)],
@@ -98,22 +98,33 @@ mod tests {
 
     #[test]
     fn the_same_is_told_when_it_begins_and_then_ever_more_rarely() {
-        let (mut held, from) = (Held::default(), IpAddr::from([10, 0, 0, 7]));
+        let (mut state, from) = (RejectionState::default(), IpAddr::from([10, 0, 0, 7]));
         let told: Vec<(u64, u64)> = (0..1_000)
-            .filter_map(|second| Some((second, held.note("CONTROLLER", from, "is no node", at(second))?)))
+            .filter_map(|second| {
+                Some((
+                    second,
+                    state.record("CONTROLLER", from, "is no node", at(second))?,
+                ))
+            })
             .collect();
         assert_eq!(told, [(0, 1), (60, 60), (180, 120), (420, 240), (900, 480)]);
-        assert_eq!(held.note("CONTROLLER", from, "showed nothing", at(901)), Some(1));
+        assert_eq!(
+            state.record("CONTROLLER", from, "showed nothing", at(901)),
+            Some(1)
+        );
     }
 
     #[test]
     fn a_crowd_takes_no_more_than_so_much_memory() {
-        let mut held = Held::default();
+        let mut state = RejectionState::default();
         let from = |last: u8| IpAddr::from([10, 0, 0, last]);
-        let told = (0..200).filter_map(|last| held.note("CONTROLLER", from(last), "is no node", at(1)));
+        let told = (0..200).filter_map(|last| state.record("CONTROLLER", from(last), "is no node", at(1)));
         assert_eq!(told.count(), KEYS_MAX);
-        assert_eq!(held.causes.keys().count(), KEYS_MAX);
-        assert_eq!(held.note("CONTROLLER", from(201), "is no node", at(61)), Some(1));
-        assert_eq!(held.causes.keys().count(), 1);
+        assert_eq!(state.causes.keys().count(), KEYS_MAX);
+        assert_eq!(
+            state.record("CONTROLLER", from(201), "is no node", at(61)),
+            Some(1)
+        );
+        assert_eq!(state.causes.keys().count(), 1);
     }
 }

@@ -7,18 +7,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use host::OsClock;
-use observe::{Counter, Metrics, NotReady, Watched, bind};
+use observe::{Counter, HealthSource, Metrics, NotReady, bind};
 use tokio::runtime::Runtime;
 
-struct Process {
+struct FakeNode {
     metrics: Metrics,
     works: Counter,
     is_ready: AtomicBool,
 }
 
-impl Watched for Process {
+impl HealthSource for FakeNode {
     fn metrics(&self) -> Result<String, String> {
-        self.metrics.text()
+        self.metrics.encode()
     }
 
     fn ready(&self) -> Result<(), NotReady> {
@@ -29,14 +29,14 @@ impl Watched for Process {
     }
 }
 
-fn served() -> (Runtime, SocketAddr, Arc<Process>) {
+fn start_endpoint() -> (Runtime, SocketAddr, Arc<FakeNode>) {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()
         .build()
         .unwrap();
     let metrics = Metrics::new(Arc::new(OsClock::new()));
-    let process = Arc::new(Process {
+    let process = Arc::new(FakeNode {
         works: metrics.counter("kafka_test_works_total", "Works done."),
         metrics,
         is_ready: AtomicBool::new(false),
@@ -48,45 +48,45 @@ fn served() -> (Runtime, SocketAddr, Arc<Process>) {
 }
 
 /// The status and the body of an answer.
-fn ask(address: SocketAddr, line: &str) -> (String, String) {
+fn http_request(address: SocketAddr, line: &str) -> (String, String) {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
     write!(stream, "{line} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
     let status = head.lines().next().unwrap().to_owned();
     (status, body.to_owned())
 }
 
 #[test]
 fn a_process_that_is_not_ready_is_alive_and_says_why() {
-    let (_runtime, address, process) = served();
-    let (status, body) = ask(address, "GET /livez");
+    let (_runtime, address, process) = start_endpoint();
+    let (status, body) = http_request(address, "GET /livez");
     assert_eq!((status.as_str(), body.as_str()), ("HTTP/1.1 200 OK", "alive\n"));
-    let (status, body) = ask(address, "GET /readyz");
+    let (status, body) = http_request(address, "GET /readyz");
     assert_eq!(status, "HTTP/1.1 503 Service Unavailable");
     assert_eq!(body, "fenced by the controller\n");
 
     process.is_ready.store(true, Ordering::Relaxed);
-    let (status, body) = ask(address, "GET /readyz");
+    let (status, body) = http_request(address, "GET /readyz");
     assert_eq!((status.as_str(), body.as_str()), ("HTTP/1.1 200 OK", "ready\n"));
 }
 
 #[test]
 fn what_is_counted_is_scraped_with_its_name_and_kind() {
-    let (_runtime, address, process) = served();
+    let (_runtime, address, process) = start_endpoint();
     process.works.inc_by(3);
-    process.metrics.gathered(|gathered| {
-        gathered.gauge_of("kafka_test_size", "A size.", &[("of", "a\"b")], 1.5);
-        gathered.gauge_of("kafka_test_size", "A size.", &[("of", "c")], 2.0);
+    process.metrics.register_collector(|collected| {
+        collected.gauge_with_labels("kafka_test_size", "A size.", &[("of", "a\"b")], 1.5);
+        collected.gauge_with_labels("kafka_test_size", "A size.", &[("of", "c")], 2.0);
     });
     let times = process
         .metrics
-        .times_of("kafka_test_timems", "A time.", "request");
-    times.of("Fetch").record(Duration::from_millis(8));
+        .histogram_vec("kafka_test_timems", "A time.", "request");
+    times.with_label("Fetch").record(Duration::from_millis(8));
 
-    let (status, body) = ask(address, "GET /metrics");
+    let (status, body) = http_request(address, "GET /metrics");
 
     assert_eq!(status, "HTTP/1.1 200 OK");
     for line in [
@@ -111,14 +111,17 @@ fn what_is_counted_is_scraped_with_its_name_and_kind() {
 
 #[test]
 fn what_is_no_get_of_a_known_path_is_refused() {
-    let (_runtime, address, _process) = served();
-    assert_eq!(ask(address, "GET /").0, "HTTP/1.1 404 Not Found");
-    assert_eq!(ask(address, "POST /livez").0, "HTTP/1.1 405 Method Not Allowed");
+    let (_runtime, address, _process) = start_endpoint();
+    assert_eq!(http_request(address, "GET /").0, "HTTP/1.1 404 Not Found");
+    assert_eq!(
+        http_request(address, "POST /livez").0,
+        "HTTP/1.1 405 Method Not Allowed"
+    );
 }
 
 #[test]
 fn connections_that_say_nothing_or_read_nothing_keep_no_probe_waiting() {
-    let (_runtime, address, _process) = served();
+    let (_runtime, address, _process) = start_endpoint();
     let silent = (0..100).map(|_| TcpStream::connect(address).unwrap());
     let deaf = (0..100).map(|_| {
         let mut stream = TcpStream::connect(address).unwrap();
@@ -129,12 +132,12 @@ fn connections_that_say_nothing_or_read_nothing_keep_no_probe_waiting() {
     });
     let _held: Vec<TcpStream> = silent.chain(deaf).collect();
 
-    assert_eq!(ask(address, "GET /livez").0, "HTTP/1.1 200 OK");
+    assert_eq!(http_request(address, "GET /livez").0, "HTTP/1.1 200 OK");
 }
 
 #[test]
 fn a_taken_port_is_refused() {
-    let (_runtime, address, _process) = served();
+    let (_runtime, address, _process) = start_endpoint();
     let refused = bind("127.0.0.1", address.port()).unwrap_err();
     assert_eq!(refused.kind(), std::io::ErrorKind::AddrInUse);
 }

@@ -55,7 +55,7 @@ pub async fn run(args: &UpArgs, style: Style) -> Result<(), Failure> {
     terminal::wait_for_nobody();
     // The nodes would do it themselves; a hard limit that is low is told by them.
     let _ = host::raise_fd_limit();
-    observe::say_panics();
+    observe::install_panic_hook();
     tell(&format!("cluster {} in {}", plan.cluster_id, plan.dir.display()));
     let mut nodes = Nodes::start(plan, &layout.binaries)?;
     let begun = tokio::select! {
