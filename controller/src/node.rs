@@ -428,7 +428,7 @@ impl Parts<'_> {
             founding,
             tokio::spawn(async move { keeper.keep_membership().await }),
             tokio::spawn(async move { snapshots.keep_snapshots().await }),
-            tokio::spawn(Tls::keep_fresh(self.protection.held.clone())),
+            tokio::spawn(Tls::reload_loop(self.protection.held.clone())),
         ]
     }
 

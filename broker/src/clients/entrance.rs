@@ -123,7 +123,7 @@ impl Entrance {
                     error.kind(),
                     ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset
                 ) => {}
-            Err(Refused::Failed(error)) => self.refuses(host, "handshake", &tls::reason(&error)),
+            Err(Refused::Failed(error)) => self.refuses(host, "handshake", &tls::describe_error(&error)),
             Err(Refused::PlainText(stream)) => {
                 let protocol = if self.desk.is_some() { "SASL_SSL" } else { "SSL" };
                 let why = format!(

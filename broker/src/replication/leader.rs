@@ -253,11 +253,11 @@ impl Leader {
                  of this broker to its super.users"
             ),
             Err(error) if trouble == Trouble::NotLetIn => {
-                let why = tls::reason(&error);
+                let why = tls::describe_error(&error);
                 warn!(leader = %self.id, why, "this broker and the leader do not let each other in, and nothing is replicated from it");
             }
             Err(error) => {
-                info!(leader = %self.id, error = tls::reason(&error), "the leader cannot be reached");
+                info!(leader = %self.id, error = tls::describe_error(&error), "the leader cannot be reached");
             }
         }
     }

@@ -103,6 +103,6 @@ impl Protection {
         let opened = self.opened.iter().map(|(_, tls)| Arc::clone(tls));
         let opened: Vec<Arc<Tls>> = opened.collect();
         observe::register_certificates(metrics, opened.clone());
-        tokio::spawn(Tls::keep_fresh(opened));
+        tokio::spawn(Tls::reload_loop(opened));
     }
 }

@@ -69,7 +69,7 @@ impl Access {
             // The library speaks to programmers of a missing farewell.
             (Some(_), ErrorKind::UnexpectedEof) => "the connection was closed".to_owned(),
             // Whoever is not taken for a client is told so only now.
-            (Some(_), _) => tls::reason(error),
+            (Some(_), _) => tls::describe_error(error),
             (None, _) => error.to_string(),
         }
     }
@@ -98,5 +98,5 @@ fn unprotected(error: &Error) -> String {
         _ if is_closed => format!("; {PERHAPS_PLAIN}"),
         _ => String::new(),
     };
-    format!("no TLS: {}{step}", tls::reason(error))
+    format!("no TLS: {}{step}", tls::describe_error(error))
 }

@@ -63,7 +63,7 @@ async fn connect(address: &str, nodes: Option<&Nodes>, patience: Duration) -> io
     };
     let entered = tokio::time::timeout(patience, nodes.enter(stream, host)).await;
     let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "it did not let this end in in time");
-    let in_words = |error: io::Error| io::Error::new(error.kind(), tls::reason(&error));
+    let in_words = |error: io::Error| io::Error::new(error.kind(), tls::describe_error(&error));
     entered.map_err(silent)?.map_err(in_words)
 }
 

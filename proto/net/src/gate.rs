@@ -65,7 +65,7 @@ impl fmt::Display for TurnedAway {
             ),
             TurnedAway::Stranger(why) => f.write_str(why),
             TurnedAway::NotLoggedIn(why) => why.fmt(f),
-            TurnedAway::Failed(error) => f.write_str(&tls::reason(error)),
+            TurnedAway::Failed(error) => f.write_str(&tls::describe_error(error)),
         }
     }
 }

@@ -38,7 +38,7 @@ pub async fn ask(
             None => Stream::Plain(stream),
             Some(tls) => {
                 let protected = Stream::protect(stream, host, tls).await;
-                protected.map_err(|error| tls::reason(&error))?.0
+                protected.map_err(|error| tls::describe_error(&error))?.0
             }
         };
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream))

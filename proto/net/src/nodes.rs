@@ -106,7 +106,7 @@ impl Nodes {
     fn own_principal(&self) -> Option<Principal> {
         match self.login.is_some() || self.server.is_some() {
             true => self.own_user.clone(),
-            false => self.tls.as_ref()?.own_principal(),
+            false => self.tls.as_ref()?.local_principal(),
         }
     }
 
@@ -137,7 +137,7 @@ impl Nodes {
                 }
             }
         };
-        let config = tls.server_for(judge).ok_or(io::ErrorKind::Unsupported)?;
+        let config = tls.server_with_check(judge).ok_or(io::ErrorKind::Unsupported)?;
         Stream::accept_by(stream, config, tls).await
     }
 

@@ -95,7 +95,7 @@ pub(crate) async fn part(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
 /// With TLS 1.3 whoever connects hears only now that he was refused. Those who pass an error on keep nothing of it but its words.
 fn in_words(error: io::Error) -> io::Error {
     match error.kind() {
-        io::ErrorKind::InvalidData => io::Error::new(error.kind(), tls::reason(&error)),
+        io::ErrorKind::InvalidData => io::Error::new(error.kind(), tls::describe_error(&error)),
         _ => error,
     }
 }

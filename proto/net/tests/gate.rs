@@ -78,7 +78,7 @@ fn is_told(heard: &io::Result<usize>, alert: AlertDescription) -> bool {
     let told = io::Error::new(io::ErrorKind::InvalidData, rustls::Error::AlertReceived(alert));
     heard
         .as_ref()
-        .is_err_and(|error| tls::reason(error) == tls::reason(&told))
+        .is_err_and(|error| tls::describe_error(error) == tls::describe_error(&told))
 }
 
 const BOTH: &[&[TlsVersion]] = &[&[TlsVersion::V1_2], &[TlsVersion::V1_3]];

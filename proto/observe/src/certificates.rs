@@ -35,7 +35,7 @@ fn collect(configs: &[Arc<Tls>], collected: &mut Collected) {
             );
         }
     }
-    let rejected = configs.iter().filter(|tls| tls.trouble().is_some()).count();
+    let rejected = configs.iter().filter(|tls| tls.reload_error().is_some()).count();
     collected.gauge(
         "millrace_certificate_replacement_refused",
         "Protections whose replaced key or certificates are not taken: those before are still in use.",

@@ -11,7 +11,7 @@ pub struct TlsError(pub String);
 
 /// What a store is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum StorePurpose {
     /// The own key and certificate.
     Key,
     /// Whom to trust.
@@ -20,19 +20,19 @@ pub(crate) enum Purpose {
 
 /// Where a store stands in the configuration.
 #[derive(Debug, Clone)]
-pub(crate) struct Place {
+pub(crate) struct StoreConfigKey {
     prefix: String,
-    pub purpose: Purpose,
+    pub purpose: StorePurpose,
     file: Option<String>,
 }
 
-impl Place {
-    pub fn new(prefix: &str, purpose: Purpose, store: &Store) -> Place {
+impl StoreConfigKey {
+    pub fn new(prefix: &str, purpose: StorePurpose, store: &Store) -> StoreConfigKey {
         let file = match store {
             Store::File { path, .. } => Some(path.display().to_string().escape_debug().to_string()),
             Store::Inline(_) => None,
         };
-        Place {
+        StoreConfigKey {
             prefix: prefix.to_owned(),
             purpose,
             file,
@@ -42,19 +42,19 @@ impl Place {
     /// The key that says where the store is.
     pub fn key(&self) -> String {
         let name = match (self.purpose, &self.file) {
-            (Purpose::Key, Some(_)) => "keystore.location",
-            (Purpose::Key, None) => "keystore.certificate.chain",
-            (Purpose::Trust, Some(_)) => "truststore.location",
-            (Purpose::Trust, None) => "truststore.certificates",
+            (StorePurpose::Key, Some(_)) => "keystore.location",
+            (StorePurpose::Key, None) => "keystore.certificate.chain",
+            (StorePurpose::Trust, Some(_)) => "truststore.location",
+            (StorePurpose::Trust, None) => "truststore.certificates",
         };
         format!("{}ssl.{name}", self.prefix)
     }
 
     /// Another key of the same store: `password`, `type`.
-    pub fn beside(&self, name: &str) -> String {
+    pub fn sibling_key(&self, name: &str) -> String {
         let store = match self.purpose {
-            Purpose::Key => "keystore",
-            Purpose::Trust => "truststore",
+            StorePurpose::Key => "keystore",
+            StorePurpose::Trust => "truststore",
         };
         format!("{}ssl.{store}.{name}", self.prefix)
     }
@@ -65,31 +65,31 @@ impl Place {
     }
 
     /// The error that something is wrong with this store.
-    pub fn wrong(&self, what: impl fmt::Display) -> TlsError {
+    pub fn error(&self, what: impl fmt::Display) -> TlsError {
         TlsError(format!("{self}: {what}"))
     }
 
     /// The error that the store is written in another way than the configuration says.
-    pub fn other_type(&self, found: StoreType) -> TlsError {
+    pub fn type_mismatch(&self, found: StoreType) -> TlsError {
         let name = match found {
             StoreType::Jks => "JKS",
             StoreType::Pkcs12 => "PKCS12",
             StoreType::Pem => "PEM",
         };
-        self.wrong(format_args!(
+        self.error(format_args!(
             "the file is {name}; set {}={name}",
-            self.beside("type")
+            self.sibling_key("type")
         ))
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for StoreConfigKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let key = self.key();
         match (&self.file, self.purpose) {
             (Some(file), _) => write!(f, "{key}={file}"),
-            (None, Purpose::Trust) => f.write_str(&key),
-            (None, Purpose::Key) => write!(f, "{}ssl.keystore.key with {key}", self.prefix),
+            (None, StorePurpose::Trust) => f.write_str(&key),
+            (None, StorePurpose::Key) => write!(f, "{}ssl.keystore.key with {key}", self.prefix),
         }
     }
 }

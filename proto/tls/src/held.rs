@@ -12,86 +12,93 @@ use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, ConfigBuilder, ServerConfig};
 
 use crate::error::TlsError;
-use crate::expiry::{Certificate, in_use};
-use crate::mapping::Rules;
-use crate::own::Own;
+use crate::expiry::{CertificateInfo, certificates_in_use};
+use crate::mapping::PrincipalMapper;
+use crate::own::Identity;
 use crate::peer::Peer;
 use crate::suites;
-use crate::trust::{OfClients, OfServers, Trust};
+use crate::trust::{ClientVerifier, ServerVerifier, TrustRoots};
 
 /// Both ends, and what they are made of.
 #[derive(Debug)]
-pub(crate) struct Held {
+#[doc(alias = "DefaultSslEngineFactory")]
+pub(crate) struct TlsConfigs {
     pub server: Option<Arc<ServerConfig>>,
     /// What checks the certificates of clients, where they are asked for one.
-    checks: Option<OfClients>,
+    client_verifier: Option<ClientVerifier>,
     pub client: Arc<ClientConfig>,
-    pub own: Option<Arc<Own>>,
+    pub identity: Option<Arc<Identity>>,
     pub principal: Option<Principal>,
     /// The certificates of the trust store, or those that the system trusts.
     pub trusted: Arc<Vec<CertificateDer<'static>>>,
     /// Those in use that somebody here must renew.
-    pub certificates: Vec<Certificate>,
+    pub certificates: Vec<CertificateInfo>,
 }
 
-impl Held {
+impl TlsConfigs {
     pub fn new(
         settings: &TlsSettings,
-        rules: &Rules,
-        own: Option<Arc<Own>>,
+        rules: &PrincipalMapper,
+        identity: Option<Arc<Identity>>,
         trusted: Arc<Vec<CertificateDer<'static>>>,
-    ) -> Result<Held, TlsError> {
+    ) -> Result<TlsConfigs, TlsError> {
         let provider = Arc::new(suites::provider(settings)?);
-        let trust = Arc::new(Trust::new(&trusted, &provider));
-        let checks = match settings.client_auth {
+        let trust = Arc::new(TrustRoots::new(&trusted, &provider));
+        let verifier = match settings.client_auth {
             ClientAuth::None => None,
             ClientAuth::Requested => Some(false),
             ClientAuth::Required => Some(true),
         };
-        let checks = checks.map(|is_required| OfClients::new(trust.clone(), provider.clone(), is_required));
-        let server = match &own {
-            Some(own) => Some(Arc::new(server(settings, own, checks.clone(), &provider)?)),
+        let verifier =
+            verifier.map(|is_required| ClientVerifier::new(trust.clone(), provider.clone(), is_required));
+        let server = match &identity {
+            Some(identity) => Some(Arc::new(server_config(
+                settings,
+                identity,
+                verifier.clone(),
+                &provider,
+            )?)),
             None => None,
         };
-        let shown = own.as_ref().and_then(|own| own.key.cert.first());
-        let principal = shown.and_then(|shown| Peer::of(shown, rules, "").ok());
-        Ok(Held {
+        let presented = identity.as_ref().and_then(|identity| identity.key.cert.first());
+        let principal = presented.and_then(|presented| Peer::from_certificate(presented, rules, "").ok());
+        Ok(TlsConfigs {
             server,
-            checks,
-            client: Arc::new(client(settings, own.as_deref(), trust, provider)?),
+            client_verifier: verifier,
+            client: Arc::new(client_config(settings, identity.as_deref(), trust, provider)?),
             principal: principal.map(|peer| peer.principal),
-            certificates: in_use(settings, own.as_deref(), &trusted),
-            own,
+            certificates: certificates_in_use(settings, identity.as_deref(), &trusted),
+            identity,
             trusted,
         })
     }
 
     /// The server, where `judge` must also agree to a client's certificate.
-    pub fn judged(
+    pub fn server_with_check(
         &self,
         settings: &TlsSettings,
-        judge: impl Fn(&CertificateDer<'_>) -> bool + Send + Sync + 'static,
+        check: impl Fn(&CertificateDer<'_>) -> bool + Send + Sync + 'static,
     ) -> Option<ServerConfig> {
-        let (own, checks) = (self.own.as_ref()?, self.checks.as_ref()?);
-        let checks = checks.judged_by(judge);
-        server(settings, own, Some(checks), self.client.crypto_provider()).ok()
+        let (identity, verifier) = (self.identity.as_ref()?, self.client_verifier.as_ref()?);
+        let verifier = verifier.with_check(check);
+        server_config(settings, identity, Some(verifier), self.client.crypto_provider()).ok()
     }
 }
 
-fn server(
+fn server_config(
     settings: &TlsSettings,
-    own: &Own,
-    checks: Option<OfClients>,
+    identity: &Identity,
+    verifier: Option<ClientVerifier>,
     provider: &Arc<CryptoProvider>,
 ) -> Result<ServerConfig, TlsError> {
     let builder = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&suites::versions(settings))
-        .map_err(|error| impossible(settings, &error))?;
-    let builder: ConfigBuilder<ServerConfig, WantsServerCert> = match checks {
+        .map_err(|error| protocol_error(settings, &error))?;
+    let builder: ConfigBuilder<ServerConfig, WantsServerCert> = match verifier {
         None => builder.with_no_client_auth(),
-        Some(checks) => builder.with_client_cert_verifier(Arc::new(checks)),
+        Some(verifier) => builder.with_client_cert_verifier(Arc::new(verifier)),
     };
-    let mut server = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(own.key.clone())));
+    let mut server = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.key.clone())));
     if settings.client_auth != ClientAuth::None {
         // A session that is taken up again brings its certificate along unchecked, though it may have expired or lost its trust.
         server.session_storage = Arc::new(NoServerSessionStorage {});
@@ -100,23 +107,25 @@ fn server(
     Ok(server)
 }
 
-fn client(
+fn client_config(
     settings: &TlsSettings,
-    own: Option<&Own>,
-    trust: Arc<Trust>,
+    identity: Option<&Identity>,
+    trust: Arc<TrustRoots>,
     provider: Arc<CryptoProvider>,
 ) -> Result<ClientConfig, TlsError> {
-    let verifier = OfServers {
+    let verifier = ServerVerifier {
         trust,
-        checks_host_name: settings.verify_hostname,
+        verify_hostname: settings.verify_hostname,
     };
     let builder = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&suites::versions(settings))
-        .map_err(|error| impossible(settings, &error))?
+        .map_err(|error| protocol_error(settings, &error))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
-    let mut client = match own {
-        Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own.key.clone()))),
+    let mut client = match identity {
+        Some(identity) => {
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.key.clone())))
+        }
         None => builder.with_no_client_auth(),
     };
     // As above: each connection looks at the certificate of the server anew.
@@ -124,6 +133,6 @@ fn client(
     Ok(client)
 }
 
-fn impossible(settings: &TlsSettings, error: &rustls::Error) -> TlsError {
+fn protocol_error(settings: &TlsSettings, error: &rustls::Error) -> TlsError {
     TlsError(format!("{}ssl.enabled.protocols: {error}", settings.prefix))
 }

@@ -23,7 +23,7 @@ mod trust;
 mod watch;
 
 pub use error::TlsError;
-pub use expiry::Certificate;
+pub use expiry::CertificateInfo;
 pub use peer::Peer;
-pub use reason::reason;
+pub use reason::describe_error;
 pub use tls::Tls;

@@ -7,66 +7,76 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::time::ASN1Time;
 
-use crate::error::{Place, TlsError};
-use crate::store::OwnKey;
+use crate::error::{StoreConfigKey, TlsError};
+use crate::store::IdentityKey;
 use crate::subject;
 
 /// The own key with what its certificate says.
 #[derive(Debug)]
-pub(crate) struct Own {
-    pub key: OwnKey,
+pub(crate) struct Identity {
+    pub key: IdentityKey,
     pub subject: String,
     /// Its alternative names, such as `DNS:broker-1`.
-    pub names: BTreeSet<String>,
+    pub alt_names: BTreeSet<String>,
     /// In seconds since 1970.
-    since: i64,
+    not_before: i64,
     /// In seconds since 1970.
-    pub until: i64,
+    pub not_after: i64,
 }
 
-impl Own {
-    pub fn read(place: &Place, key: OwnKey) -> Result<Own, TlsError> {
+impl Identity {
+    pub fn from_key(store_key: &StoreConfigKey, key: IdentityKey) -> Result<Identity, TlsError> {
         let der = key.cert.first().map(AsRef::as_ref).unwrap_or_default();
-        let read = x509_parser::parse_x509_certificate(der);
-        let (_, read) = read.map_err(|_| place.wrong("the certificate in it cannot be read"))?;
-        Ok(Own {
-            subject: subject::text(read.subject()),
-            names: alternative_names(&read).into_iter().collect(),
-            since: read.validity().not_before.timestamp(),
-            until: read.validity().not_after.timestamp(),
+        let parsed = x509_parser::parse_x509_certificate(der);
+        let (_, parsed) = parsed.map_err(|_| store_key.error("the certificate in it cannot be read"))?;
+        Ok(Identity {
+            subject: subject::to_rfc2253(parsed.subject()),
+            alt_names: alternative_names(&parsed).into_iter().collect(),
+            not_before: parsed.validity().not_before.timestamp(),
+            not_after: parsed.validity().not_after.timestamp(),
             key,
         })
     }
 
     /// Nobody would take it at another time.
-    pub fn in_time(&self, place: &Place, now: i64) -> Result<(), TlsError> {
-        if self.until < now {
-            let (subject, until) = (&self.subject, moment(self.until));
-            return Err(place.wrong(format_args!(
-                "the certificate of {subject} expired at {until}; renew it"
+    pub fn check_validity(&self, store_key: &StoreConfigKey, now: i64) -> Result<(), TlsError> {
+        if self.not_after < now {
+            let (subject, not_after) = (&self.subject, format_time(self.not_after));
+            return Err(store_key.error(format_args!(
+                "the certificate of {subject} expired at {not_after}; renew it"
             )));
         }
-        if now < self.since {
-            let (subject, since) = (&self.subject, moment(self.since));
-            let what =
-                format_args!("the certificate of {subject} is valid only from {since}; is the clock right?");
-            return Err(place.wrong(what));
+        if now < self.not_before {
+            let (subject, not_before) = (&self.subject, format_time(self.not_before));
+            let what = format_args!(
+                "the certificate of {subject} is valid only from {not_before}; is the clock right?"
+            );
+            return Err(store_key.error(what));
         }
         Ok(())
     }
 
     /// Whoever is known by a certificate stays known by the next one, unless the settings allow the change.
-    pub fn may_follow(&self, place: &Place, before: &Own, settings: &TlsSettings) -> Result<(), TlsError> {
+    pub fn check_replacement(
+        &self,
+        store_key: &StoreConfigKey,
+        before: &Identity,
+        settings: &TlsSettings,
+    ) -> Result<(), TlsError> {
         let prefix = &settings.prefix;
         if self.subject != before.subject && !settings.allow_dn_changes {
-            return Err(place.wrong(format_args!(
+            return Err(store_key.error(format_args!(
                 "the new certificate is that of {}, not of {}; {prefix}ssl.allow.dn.changes=true allows it",
                 self.subject, before.subject,
             )));
         }
-        let lost: Vec<&str> = before.names.difference(&self.names).map(String::as_str).collect();
+        let lost: Vec<&str> = before
+            .alt_names
+            .difference(&self.alt_names)
+            .map(String::as_str)
+            .collect();
         if !lost.is_empty() && !settings.allow_san_changes {
-            return Err(place.wrong(format_args!(
+            return Err(store_key.error(format_args!(
                 "the new certificate lacks {}; {prefix}ssl.allow.san.changes=true allows it",
                 lost.join(", "),
             )));
@@ -76,8 +86,8 @@ impl Own {
 }
 
 /// The alternative names of a certificate, as `keytool` takes them: `DNS:…`, `IP:…`, `URI:…`.
-fn alternative_names(read: &X509Certificate<'_>) -> Vec<String> {
-    let Ok(Some(names)) = read.subject_alternative_name() else {
+fn alternative_names(parsed: &X509Certificate<'_>) -> Vec<String> {
+    let Ok(Some(names)) = parsed.subject_alternative_name() else {
         return Vec::new();
     };
     let text = |name: &GeneralName<'_>| match name {
@@ -95,7 +105,7 @@ fn alternative_names(read: &X509Certificate<'_>) -> Vec<String> {
 }
 
 /// A time as people read it, from seconds since 1970.
-pub(crate) fn moment(seconds: i64) -> String {
+pub(crate) fn format_time(seconds: i64) -> String {
     match ASN1Time::from_timestamp(seconds) {
         Ok(time) => {
             let time = time.to_datetime();

@@ -7,7 +7,7 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 
 use crate::error::TlsError;
-use crate::mapping::Rules;
+use crate::mapping::PrincipalMapper;
 use crate::subject;
 
 /// Who is at the other end, as its certificate says.
@@ -30,30 +30,34 @@ impl Peer {
     }
 
     /// Whom a certificate stands for; `key` holds the rules.
-    pub(crate) fn of(certificate: &CertificateDer<'_>, rules: &Rules, key: &str) -> Result<Peer, TlsError> {
-        let read = x509_parser::parse_x509_certificate(certificate);
-        let (_, read) = read.map_err(|_| TlsError("the certificate cannot be read".to_owned()))?;
-        let subject = subject::text(read.subject());
-        let name = rules.name(&subject).ok_or_else(|| {
+    pub(crate) fn from_certificate(
+        certificate: &CertificateDer<'_>,
+        rules: &PrincipalMapper,
+        key: &str,
+    ) -> Result<Peer, TlsError> {
+        let cert = x509_parser::parse_x509_certificate(certificate);
+        let (_, cert) = cert.map_err(|_| TlsError("the certificate cannot be read".to_owned()))?;
+        let subject = subject::to_rfc2253(cert.subject());
+        let name = rules.map_subject(&subject).ok_or_else(|| {
             let subject = subject.escape_debug();
             TlsError(format!("{key}: no rule fits the certificate of {subject}"))
         })?;
         Ok(Peer {
             principal: Principal::user(name),
-            node: node(&read)?,
+            node: node_identity(&cert)?,
         })
     }
 }
 
 /// What looks like the name of a node and is none would give its owner more than was meant, so it is refused.
-fn node(read: &X509Certificate<'_>) -> Result<Option<(Role, NodeId)>, TlsError> {
-    let refused = |name: &str| {
+fn node_identity(cert: &X509Certificate<'_>) -> Result<Option<(Role, NodeId)>, TlsError> {
+    let invalid = |name: &str| {
         let name = name.escape_debug();
         TlsError(format!(
             "the certificate names no node by URI:{name}; URI:millrace:broker:1 does"
         ))
     };
-    let names = read.subject_alternative_name();
+    let names = cert.subject_alternative_name();
     let names = names.map_err(|_| TlsError("the certificate's subjectAltName cannot be read".to_owned()))?;
     let mut found = None;
     for name in names.iter().flat_map(|names| &names.value.general_names) {
@@ -61,7 +65,7 @@ fn node(read: &X509Certificate<'_>) -> Result<Option<(Role, NodeId)>, TlsError> 
         let Some(node) = name.strip_prefix("millrace:") else {
             continue;
         };
-        let node = parsed(node).ok_or_else(|| refused(name))?;
+        let node = parse_node_uri(node).ok_or_else(|| invalid(name))?;
         if found.is_some_and(|found| found != node) {
             return Err(TlsError("the certificate names more than one node".to_owned()));
         }
@@ -70,7 +74,7 @@ fn node(read: &X509Certificate<'_>) -> Result<Option<(Role, NodeId)>, TlsError> 
     Ok(found)
 }
 
-fn parsed(text: &str) -> Option<(Role, NodeId)> {
+fn parse_node_uri(text: &str) -> Option<(Role, NodeId)> {
     let (role, id) = text.split_once(':')?;
     let role = match role {
         "broker" => Role::Broker,

@@ -6,18 +6,18 @@ use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription, CertificateError, Error, InvalidMessage, PeerIncompatible};
 
 use crate::error::TlsError;
-use crate::own::moment;
+use crate::own::format_time;
 
-const NOT_UNDERSTOOD: &str = "has a critical extension that is not understood";
+const UNKNOWN_CRITICAL_EXTENSION: &str = "has a critical extension that is not understood";
 
 /// Why a connection was not protected, in words for whoever reads the log.
-pub fn reason(error: &io::Error) -> String {
+pub fn describe_error(error: &io::Error) -> String {
     let inner = error.get_ref();
     if let Some(error) = inner.and_then(|inner| inner.downcast_ref::<Error>()) {
-        return of_protocol(error);
+        return describe_protocol_error(error);
     }
     if let Some(error) = inner.and_then(|inner| inner.downcast_ref::<io::Error>()) {
-        return reason(error);
+        return describe_error(error);
     }
     if let Some(error) = inner.and_then(|inner| inner.downcast_ref::<TlsError>()) {
         return error.to_string();
@@ -32,23 +32,23 @@ pub fn reason(error: &io::Error) -> String {
     }
 }
 
-fn of_protocol(error: &Error) -> String {
+fn describe_protocol_error(error: &Error) -> String {
     match error {
-        Error::InvalidCertificate(error) => of_certificate(error),
-        Error::AlertReceived(alert) => of_alert(*alert),
+        Error::InvalidCertificate(error) => describe_certificate_error(error),
+        Error::AlertReceived(alert) => describe_alert(*alert),
         Error::NoCertificatesPresented => {
             "the other end showed no certificate, and ssl.client.auth demands one".to_owned()
         }
         Error::InvalidMessage(
             InvalidMessage::InvalidContentType | InvalidMessage::UnknownProtocolVersion,
         ) => "the other end speaks plain text, not TLS; its security.protocol should be SSL".to_owned(),
-        Error::PeerIncompatible(why) => of_other_ways(why),
+        Error::PeerIncompatible(reason) => describe_incompatibility(reason),
         _ => error.to_string(),
     }
 }
 
-fn of_certificate(error: &CertificateError) -> String {
-    let at = |time: &UnixTime| moment(i64::try_from(time.as_secs()).unwrap_or(i64::MAX));
+fn describe_certificate_error(error: &CertificateError) -> String {
+    let at = |time: &UnixTime| format_time(i64::try_from(time.as_secs()).unwrap_or(i64::MAX));
     let what = match error {
         CertificateError::ExpiredContext { not_after, .. } => format!("expired at {}", at(not_after)),
         CertificateError::Expired => "has expired".to_owned(),
@@ -60,7 +60,7 @@ fn of_certificate(error: &CertificateError) -> String {
             "was issued by none of the authorities that are trusted here (ssl.truststore.location)".to_owned()
         }
         CertificateError::NotValidForNameContext { expected, presented } => {
-            let names: Vec<&str> = presented.iter().map(|name| bare(name)).collect();
+            let names: Vec<&str> = presented.iter().map(|name| strip_name_wrapper(name)).collect();
             let names = match names.is_empty() {
                 true => "no host (it has no subjectAltName)".to_owned(),
                 false => names.join(", "),
@@ -80,10 +80,10 @@ fn of_certificate(error: &CertificateError) -> String {
             "is signed in a way that is not taken, such as with SHA-1".to_owned()
         }
         CertificateError::BadEncoding => "cannot be read".to_owned(),
-        CertificateError::UnhandledCriticalExtension => NOT_UNDERSTOOD.to_owned(),
+        CertificateError::UnhandledCriticalExtension => UNKNOWN_CRITICAL_EXTENSION.to_owned(),
         // The library has no words for this, only a name.
         CertificateError::Other(other) if other.0.to_string() == "UnsupportedCriticalExtension" => {
-            NOT_UNDERSTOOD.to_owned()
+            UNKNOWN_CRITICAL_EXTENSION.to_owned()
         }
         other => format!("is refused ({other})"),
     };
@@ -91,13 +91,13 @@ fn of_certificate(error: &CertificateError) -> String {
 }
 
 /// `DnsName("a.example")` as the library shows it, without what is around it.
-fn bare(name: &str) -> &str {
+fn strip_name_wrapper(name: &str) -> &str {
     let inner = name.split_once('(').map_or(name, |(_, inner)| inner);
     inner.trim_end_matches(')').trim_matches('"')
 }
 
-fn of_alert(alert: AlertDescription) -> String {
-    let why = match alert {
+fn describe_alert(alert: AlertDescription) -> String {
+    let reason = match alert {
         AlertDescription::CertificateRequired | AlertDescription::NoCertificate => {
             "demands a certificate, and this end showed none (ssl.keystore.location)"
         }
@@ -122,11 +122,11 @@ fn of_alert(alert: AlertDescription) -> String {
         }
         other => return format!("the other end broke off the handshake ({other:?})"),
     };
-    format!("the other end {why}")
+    format!("the other end {reason}")
 }
 
-fn of_other_ways(why: &PeerIncompatible) -> String {
-    let what = match why {
+fn describe_incompatibility(reason: &PeerIncompatible) -> String {
+    let what = match reason {
         PeerIncompatible::NoCipherSuitesInCommon
         | PeerIncompatible::NoKxGroupsInCommon
         | PeerIncompatible::NoSignatureSchemesInCommon

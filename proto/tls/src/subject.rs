@@ -18,24 +18,24 @@ const NAMES: &[(&str, &str)] = &[
 ];
 
 /// Java's spelling of a name: as RFC 2253 has it, the last part first.
-pub(crate) fn text(name: &X509Name<'_>) -> String {
-    let mut parts: Vec<String> = name.iter_rdn().map(part).collect();
+pub(crate) fn to_rfc2253(name: &X509Name<'_>) -> String {
+    let mut parts: Vec<String> = name.iter_rdn().map(format_rdn).collect();
     parts.reverse();
     parts.join(",")
 }
 
-fn part(part: &RelativeDistinguishedName<'_>) -> String {
-    let attributes: Vec<String> = part.iter().map(attribute).collect();
+fn format_rdn(part: &RelativeDistinguishedName<'_>) -> String {
+    let attributes: Vec<String> = part.iter().map(format_attribute).collect();
     attributes.join("+")
 }
 
-fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
+fn format_attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
     let id = attribute.attr_type().to_id_string();
     let value = attribute.attr_value();
     let name = NAMES.iter().find(|(known, _)| *known == id);
     match name {
         Some((_, name)) if is_text(value.tag()) => {
-            format!("{name}={}", escaped(&String::from_utf8_lossy(value.data)))
+            format!("{name}={}", escape_value(&String::from_utf8_lossy(value.data)))
         }
         _ => {
             let name = name.map_or(id.as_str(), |(_, name)| name);
@@ -58,7 +58,7 @@ fn is_text(tag: Tag) -> bool {
     .contains(&tag)
 }
 
-fn escaped(value: &str) -> String {
+fn escape_value(value: &str) -> String {
     let is_blank = |c: char| c == ' ' || c == '\r';
     let inner = value.trim_matches(is_blank);
     // Of a value that is nothing but blanks all stand in front.
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     /// Names as a certificate has them, and what Java 17 writes for them.
-    const OF_JAVA: &[(&str, &str)] = &[
+    const JAVA_CASES: &[(&str, &str)] = &[
         (
             "302f310b3009060355040613024445310d300b060355040a0c0453686f703111300f06035504030c0862726f6b65722d31",
             "CN=broker-1,O=Shop,C=DE",
@@ -120,16 +120,16 @@ mod tests {
         ("3000", ""),
     ];
 
-    fn text_of(der: &[u8]) -> String {
-        text(&X509Name::from_der(der).unwrap().1)
+    fn format_der(der: &[u8]) -> String {
+        to_rfc2253(&X509Name::from_der(der).unwrap().1)
     }
 
     #[test]
     fn names_are_written_as_java_writes_them() {
-        for (hex, java) in OF_JAVA {
+        for (hex, java) in JAVA_CASES {
             let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
             let der: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
-            assert_eq!(text_of(&der), *java);
+            assert_eq!(format_der(&der), *java);
         }
     }
 
@@ -146,14 +146,14 @@ mod tests {
         /// Whatever somebody is called, his name cannot be taken for that of another.
         #[test]
         fn a_name_can_be_read_back(value in r#"[ -~\r\n]{0,20}|[ ,=+<>#;"\\a]{0,20}"#) {
-            let text = text_of(&common_name(&value));
+            let text = format_der(&common_name(&value));
             let mut rest = text.strip_prefix("CN=").unwrap().chars();
-            let mut read = String::new();
+            let mut parsed = String::new();
             while let Some(c) = rest.next() {
                 prop_assert!(!",=+<>#;\"".contains(c));
-                read.push(if c == '\\' { rest.next().unwrap() } else { c });
+                parsed.push(if c == '\\' { rest.next().unwrap() } else { c });
             }
-            prop_assert_eq!(read, value);
+            prop_assert_eq!(parsed, value);
         }
     }
 }

@@ -16,28 +16,32 @@ pub(crate) fn provider(settings: &TlsSettings) -> Result<CryptoProvider, TlsErro
             || settings
                 .cipher_suites
                 .iter()
-                .any(|allowed| *allowed == name(suite));
+                .any(|allowed| *allowed == java_name(suite));
         is_allowed && versions.contains(&suite.version())
     });
     if provider.cipher_suites.is_empty() {
-        let served = all.iter().filter(|suite| versions.contains(&suite.version()));
-        let served: Vec<String> = served.map(name).collect();
+        let supported = all.iter().filter(|suite| versions.contains(&suite.version()));
+        let supported: Vec<String> = supported.map(java_name).collect();
         return Err(TlsError(format!(
             "{}ssl.cipher.suites={}: none of them is served with these versions of TLS; served are {}",
             settings.prefix,
             settings.cipher_suites.join(",").escape_debug(),
-            served.join(", "),
+            supported.join(", "),
         )));
     }
     Ok(provider)
 }
 
 /// The allowed suites that are left out because they are not served.
-pub(crate) fn left_out(settings: &TlsSettings) -> Vec<&str> {
-    let served: Vec<String> = ring::default_provider().cipher_suites.iter().map(name).collect();
+pub(crate) fn unsupported_suites(settings: &TlsSettings) -> Vec<&str> {
+    let supported: Vec<String> = ring::default_provider()
+        .cipher_suites
+        .iter()
+        .map(java_name)
+        .collect();
     let allowed = settings.cipher_suites.iter().map(String::as_str);
     allowed
-        .filter(|allowed| !served.iter().any(|served| served == allowed))
+        .filter(|allowed| !supported.iter().any(|supported| supported == allowed))
         .collect()
 }
 
@@ -51,7 +55,7 @@ pub(crate) fn versions(settings: &TlsSettings) -> Vec<&'static SupportedProtocol
 }
 
 /// Java names the suites of TLS 1.3 as the standard does, the library names their version as well.
-fn name(suite: &SupportedCipherSuite) -> String {
+fn java_name(suite: &SupportedCipherSuite) -> String {
     let name = suite.suite().as_str().unwrap_or_default();
     name.replacen("TLS13_", "TLS_", 1)
 }

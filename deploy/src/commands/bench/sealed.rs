@@ -43,7 +43,7 @@ pub fn halves(mut stream: TcpStream, name: &str, tls: &Tls) -> io::Result<(Seali
     let mut state = ClientConnection::new(tls.client(), name).map_err(io::Error::other)?;
     while state.is_handshaking() {
         let shaken = state.complete_io(&mut stream);
-        shaken.map_err(|error| io::Error::new(error.kind(), tls::reason(&error)))?;
+        shaken.map_err(|error| io::Error::new(error.kind(), tls::describe_error(&error)))?;
     }
     state.set_buffer_limit(Some(SEALED_BYTES_MAX));
     let state = Arc::new(Mutex::new(state));

@@ -11,83 +11,84 @@ use replacement::Replacement;
 
 /// The rules, of which the first that fits counts.
 #[derive(Debug)]
-pub(crate) struct Rules(Vec<Rule>);
+#[doc(alias = "SslPrincipalMapper")]
+pub(crate) struct PrincipalMapper(Vec<MappingRule>);
 
 #[derive(Debug)]
-enum Rule {
+enum MappingRule {
     Default,
     Mapping(Box<Mapping>),
 }
 
 #[derive(Debug)]
 struct Mapping {
-    whole: Regex,
-    part: Regex,
+    full_match: Regex,
+    pattern: Regex,
     replacement: Replacement,
     case: Case,
 }
 
 #[derive(Debug, Clone, Copy)]
 enum Case {
-    Kept,
+    Unchanged,
     Lower,
     Upper,
 }
 
-impl Rules {
+impl PrincipalMapper {
     /// Reads rules that are separated by commas; `key` is the one that holds them.
-    pub fn read(key: &str, text: &str) -> Result<Rules, TlsError> {
+    pub fn parse(key: &str, text: &str) -> Result<PrincipalMapper, TlsError> {
         let mut rules = Vec::new();
         let mut rest = text.trim();
         while !rest.is_empty() {
-            let (rule, after) = next(rest).map_err(|wrong| {
+            let (rule, after) = parse_rule(rest).map_err(|error| {
                 let rest = rest.escape_debug();
-                TlsError(format!("{key}: {wrong}, at: {rest}"))
+                TlsError(format!("{key}: {error}, at: {rest}"))
             })?;
             rules.extend(rule);
             rest = after;
         }
-        Ok(Rules(rules))
+        Ok(PrincipalMapper(rules))
     }
 
     /// The name of whoever has this subject; `None` where no rule fits.
-    pub fn name(&self, subject: &str) -> Option<String> {
+    pub fn map_subject(&self, subject: &str) -> Option<String> {
         self.0.iter().find_map(|rule| match rule {
-            Rule::Default => Some(subject.to_owned()),
-            Rule::Mapping(mapping) => mapping.name(subject),
+            MappingRule::Default => Some(subject.to_owned()),
+            MappingRule::Mapping(mapping) => mapping.apply(subject),
         })
     }
 }
 
 /// The rule in front, if there is one before the next comma, and what is behind that comma.
-fn next(text: &str) -> Result<(Option<Rule>, &str), String> {
-    const SHAPE: &str =
+fn parse_rule(text: &str) -> Result<(Option<MappingRule>, &str), String> {
+    const EXPECTED_FORMAT: &str =
         "a rule is DEFAULT or RULE:pattern/replacement/, with L or U behind it for lower or upper case";
-    let wrong = || SHAPE.to_owned();
+    let invalid = || EXPECTED_FORMAT.to_owned();
     if let Some(rest) = text.strip_prefix("DEFAULT") {
-        return Ok((Some(Rule::Default), after_comma(rest).ok_or_else(wrong)?));
+        return Ok((Some(MappingRule::Default), after_comma(rest).ok_or_else(invalid)?));
     }
     let Some(rest) = text.strip_prefix("RULE:") else {
-        return Ok((None, after_comma(text).ok_or_else(wrong)?));
+        return Ok((None, after_comma(text).ok_or_else(invalid)?));
     };
-    let (pattern, rest) = up_to_slash(rest).ok_or_else(wrong)?;
-    let (replacement, rest) = up_to_slash(rest).ok_or_else(wrong)?;
+    let (pattern, rest) = up_to_slash(rest).ok_or_else(invalid)?;
+    let (replacement, rest) = up_to_slash(rest).ok_or_else(invalid)?;
     let (case, rest) = match rest.as_bytes().first() {
         Some(b'L') => (Case::Lower, &rest[1..]),
         Some(b'U') => (Case::Upper, &rest[1..]),
-        _ => (Case::Kept, rest),
+        _ => (Case::Unchanged, rest),
     };
-    let rest = after_comma(rest).ok_or_else(wrong)?;
-    let pattern = pattern::of_java(pattern)?;
-    let compiled = |pattern: &str| Regex::new(pattern).map_err(|error| not_served(&error));
+    let rest = after_comma(rest).ok_or_else(invalid)?;
+    let pattern = pattern::translate_java_regex(pattern)?;
+    let compiled = |pattern: &str| Regex::new(pattern).map_err(|error| unsupported_pattern(&error));
     let part = compiled(&pattern)?;
     let mapping = Mapping {
-        whole: compiled(&format!(r"\A(?:{pattern})\z"))?,
-        replacement: Replacement::read(replacement, &part)?,
-        part,
+        full_match: compiled(&format!(r"\A(?:{pattern})\z"))?,
+        replacement: Replacement::parse(replacement, &part)?,
+        pattern: part,
         case,
     };
-    Ok((Some(Rule::Mapping(Box::new(mapping))), rest))
+    Ok((Some(MappingRule::Mapping(Box::new(mapping))), rest))
 }
 
 /// What stands in front of the next slash that has no backslash, and what behind it.
@@ -110,7 +111,7 @@ fn after_comma(text: &str) -> Option<&str> {
     text.strip_prefix(',').map(str::trim_start)
 }
 
-fn not_served(error: &regex::Error) -> String {
+fn unsupported_pattern(error: &regex::Error) -> String {
     // Of several lines the last says what is wrong; the others draw where.
     let text = error.to_string();
     let last = text.lines().last().unwrap_or_default();
@@ -119,36 +120,36 @@ fn not_served(error: &regex::Error) -> String {
 }
 
 impl Mapping {
-    fn name(&self, subject: &str) -> Option<String> {
-        if !self.whole.is_match(subject) {
+    fn apply(&self, subject: &str) -> Option<String> {
+        if !self.full_match.is_match(subject) {
             return None;
         }
-        let name = self.replaced(subject);
+        let name = self.replace_all(subject);
         Some(match self.case {
-            Case::Kept => name,
+            Case::Unchanged => name,
             Case::Lower => name.to_lowercase(),
             Case::Upper => name.to_uppercase(),
         })
     }
 
     /// Java replaces every place that fits, and takes an empty one right behind another as one more.
-    fn replaced(&self, subject: &str) -> String {
+    fn replace_all(&self, subject: &str) -> String {
         let mut text = String::new();
         let mut from = 0;
         let mut copied = 0;
         while let Some(found) = (from <= subject.len())
-            .then(|| self.part.captures_at(subject, from))
+            .then(|| self.pattern.captures_at(subject, from))
             .flatten()
         {
-            let place = found.get_match();
-            text.push_str(&subject[copied..place.start()]);
-            self.replacement.write(&found, &mut text);
-            copied = place.end();
-            let step = subject[place.end()..].chars().next().map_or(1, char::len_utf8);
-            from = if place.is_empty() {
-                place.end() + step
+            let matched = found.get_match();
+            text.push_str(&subject[copied..matched.start()]);
+            self.replacement.expand(&found, &mut text);
+            copied = matched.end();
+            let step = subject[matched.end()..].chars().next().map_or(1, char::len_utf8);
+            from = if matched.is_empty() {
+                matched.end() + step
             } else {
-                place.end()
+                matched.end()
             };
         }
         text.push_str(&subject[copied..]);
@@ -162,14 +163,14 @@ mod tests {
 
     use super::*;
 
-    fn read(rules: &str) -> Result<Rules, TlsError> {
-        Rules::read("ssl.principal.mapping.rules", rules)
+    fn parse(rules: &str) -> Result<PrincipalMapper, TlsError> {
+        PrincipalMapper::parse("ssl.principal.mapping.rules", rules)
     }
 
     const THREE: &str = "RULE:^CN=(.*?),OU=tills.*$/$1/, RULE:^CN=(.*?),OU=(.*?),O=(.*?)$/$1@$2/L ,DEFAULT";
 
     /// Rules, a subject, and the name that Apache Kafka 4.4 makes of them.
-    const OF_KAFKA: &[(&str, &str, Option<&str>)] = &[
+    const KAFKA_CASES: &[(&str, &str, Option<&str>)] = &[
         ("DEFAULT", "CN=a,O=b", Some("CN=a,O=b")),
         (THREE, "CN=Duke,OU=tills,O=Shop", Some("Duke")),
         (THREE, "CN=Duke,OU=Desk,O=Shop", Some("duke@desk")),
@@ -189,15 +190,15 @@ mod tests {
 
     #[test]
     fn names_are_those_that_kafka_makes() {
-        for (rules, subject, name) in OF_KAFKA {
-            let made = read(rules).unwrap().name(subject);
+        for (rules, subject, name) in KAFKA_CASES {
+            let made = parse(rules).unwrap().map_subject(subject);
             assert_eq!(made.as_deref(), *name, "{rules} of {subject}");
         }
     }
 
     #[test]
     fn what_kafka_refuses_or_nobody_here_can_do_is_an_error_at_the_start() {
-        for (rules, says) in [
+        for (rules, describe) in [
             ("RULE:a/b", "a rule is DEFAULT or"),
             ("DEFAULT,RULE:a/b/x", "a rule is DEFAULT or"),
             ("default", "a rule is DEFAULT or"),
@@ -210,20 +211,20 @@ mod tests {
             ("RULE:CN=(.*)/${who}/", "no group who"),
             ("RULE:CN=(.*)/$/", "$ without a number"),
         ] {
-            let line = read(rules).unwrap_err().to_string();
+            let line = parse(rules).unwrap_err().to_string();
             assert!(
                 line.starts_with("ssl.principal.mapping.rules: ") && !line.contains('\n'),
                 "{line}"
             );
-            assert!(line.contains(says), "{line}");
+            assert!(line.contains(describe), "{line}");
         }
     }
 
     proptest! {
         #[test]
         fn no_text_makes_them_panic(rules in r"(RULE:|DEFAULT|[\\/$,.*+(){}\[\]?<>^LUa1é ]){0,24}", subject in any::<String>()) {
-            if let Ok(rules) = read(&rules) {
-                let _ = rules.name(&subject);
+            if let Ok(rules) = parse(&rules) {
+                let _ = rules.map_subject(&subject);
             }
         }
     }

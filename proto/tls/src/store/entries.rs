@@ -11,7 +11,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::sign::{CertifiedKey, SigningKey};
 use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo, X509Certificate};
 
-use crate::error::{Place, TlsError};
+use crate::error::{StoreConfigKey, TlsError};
 
 /// What opens a store.
 pub(crate) struct Passwords {
@@ -38,20 +38,23 @@ pub(super) struct KeyEntry {
 }
 
 /// The own key, with its certificate first and then each one's issuer.
-pub(crate) type OwnKey = Arc<CertifiedKey>;
+pub(crate) type IdentityKey = Arc<CertifiedKey>;
 
 /// Java takes the first name under which there is a key that can be used; the order is that of its hash table.
-pub(super) fn first_that_fits(place: &Place, mut keys: Vec<KeyEntry>) -> Result<OwnKey, TlsError> {
+pub(super) fn first_usable_key(
+    store_key: &StoreConfigKey,
+    mut keys: Vec<KeyEntry>,
+) -> Result<IdentityKey, TlsError> {
     let buckets = (keys.len() * 4).div_ceil(3).next_power_of_two().max(16);
     keys.sort_by_key(|entry| java_bucket(&entry.alias, buckets));
     let mut first_error = None;
     for entry in keys {
-        match usable(place, entry) {
+        match to_certified_key(store_key, entry) {
             Ok(key) => return Ok(key),
             Err(error) => first_error = first_error.or(Some(error)),
         }
     }
-    Err(first_error.unwrap_or_else(|| place.wrong("there is no private key in it")))
+    Err(first_error.unwrap_or_else(|| store_key.error("there is no private key in it")))
 }
 
 fn java_bucket(alias: &str, buckets: usize) -> u32 {
@@ -62,54 +65,55 @@ fn java_bucket(alias: &str, buckets: usize) -> u32 {
     (hash ^ (hash >> 16)) & (u32::try_from(buckets).unwrap_or(u32::MAX) - 1)
 }
 
-fn usable(place: &Place, entry: KeyEntry) -> Result<OwnKey, TlsError> {
+fn to_certified_key(store_key: &StoreConfigKey, entry: KeyEntry) -> Result<IdentityKey, TlsError> {
     if entry.chain.is_empty() {
-        return Err(place.wrong("there is a private key in it, but no certificate"));
+        return Err(store_key.error("there is a private key in it, but no certificate"));
     }
-    let key = signing_key(place, &entry)?;
+    let key = signing_key(store_key, &entry)?;
     let public = key.public_key().map(|key| key.to_vec()).unwrap_or_default();
     let public = SubjectPublicKeyInfo::from_der(&public).map(|(_, key)| key.subject_public_key.data);
-    let public = public.map_err(|_| place.wrong("the private key in it is of a kind that is not served"))?;
-    let chain = chain(&entry.chain, &public)
-        .ok_or_else(|| place.wrong("the private key in it does not belong to the certificate"))?;
+    let public =
+        public.map_err(|_| store_key.error("the private key in it is of a kind that is not served"))?;
+    let chain = build_chain(&entry.chain, &public)
+        .ok_or_else(|| store_key.error("the private key in it does not belong to the certificate"))?;
     Ok(Arc::new(CertifiedKey::new(chain, key)))
 }
 
 /// The certificate of a key, then who issued it, and so on as far as the store has them.
-fn chain(given: &[CertificateDer<'static>], key: &[u8]) -> Option<Vec<CertificateDer<'static>>> {
+fn build_chain(given: &[CertificateDer<'static>], key: &[u8]) -> Option<Vec<CertificateDer<'static>>> {
     let mut rest: Vec<(&CertificateDer<'static>, X509Certificate<'_>)> = given
         .iter()
         .filter_map(|der| Some((der, x509_parser::parse_x509_certificate(der).ok()?.1)))
         .collect();
     let first = rest
         .iter()
-        .position(|(_, read)| *read.public_key().subject_public_key.data == *key)?;
+        .position(|(_, parsed)| *parsed.public_key().subject_public_key.data == *key)?;
     let (der, mut last) = rest.remove(first);
     let mut chain = vec![der.clone()];
     while last.issuer() != last.subject() {
-        let issuer = |(_, read): &(_, X509Certificate<'_>)| read.subject() == last.issuer();
+        let issuer = |(_, parsed): &(_, X509Certificate<'_>)| parsed.subject() == last.issuer();
         let Some(next) = rest.iter().position(issuer) else {
             break;
         };
-        let (der, read) = rest.remove(next);
+        let (der, parsed) = rest.remove(next);
         chain.push(der.clone());
-        last = read;
+        last = parsed;
     }
     Some(chain)
 }
 
-fn signing_key(place: &Place, entry: &KeyEntry) -> Result<Arc<dyn SigningKey>, TlsError> {
+fn signing_key(store_key: &StoreConfigKey, entry: &KeyEntry) -> Result<Arc<dyn SigningKey>, TlsError> {
     let load = |key| ring::sign::any_supported_type(&key);
     if let Ok(key) = load(entry.key.clone_key()) {
         return Ok(key);
     }
     let completed = entry.chain.iter().filter_map(|certificate| {
-        let (_, read) = x509_parser::parse_x509_certificate(certificate).ok()?;
-        with_public_key(&entry.key, &read.public_key().subject_public_key.data)
+        let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
+        with_public_key(&entry.key, &parsed.public_key().subject_public_key.data)
     });
     let found = completed.filter_map(|key| load(key).ok()).next();
     found.ok_or_else(|| {
-        place.wrong("the private key in it is not served; RSA of 2048 to 4096 bits, EC P-256, EC P-384 and Ed25519 are")
+        store_key.error("the private key in it is not served; RSA of 2048 to 4096 bits, EC P-256, EC P-384 and Ed25519 are")
     })
 }
 

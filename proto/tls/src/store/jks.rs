@@ -12,7 +12,7 @@ use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use metadata::config::Secret;
 
 use super::entries::{Contents, KeyEntry, Passwords};
-use crate::error::{Place, Purpose, TlsError};
+use crate::error::{StoreConfigKey, StorePurpose, TlsError};
 
 const MAGIC: &[u8] = &[0xfe, 0xed, 0xfe, 0xed];
 const DIGEST_BYTES: usize = 20;
@@ -24,7 +24,7 @@ const TIME_MAX: u64 = 1 << 52;
 enum Entry<'a> {
     Key {
         alias: String,
-        locked: &'a [u8],
+        encrypted: &'a [u8],
         chain: Vec<&'a [u8]>,
     },
     Trusted(&'a [u8]),
@@ -34,16 +34,20 @@ pub(super) fn is_jks(bytes: &[u8]) -> bool {
     bytes.starts_with(MAGIC)
 }
 
-pub(super) fn read(place: &Place, bytes: &[u8], passwords: &Passwords) -> Result<Contents, TlsError> {
-    let entries = Walk::new(bytes)
-        .and_then(Walk::entries)
-        .ok_or_else(|| place.wrong("it is not a complete JKS file"))?;
+pub(super) fn read(
+    store_key: &StoreConfigKey,
+    bytes: &[u8],
+    passwords: &Passwords,
+) -> Result<Contents, TlsError> {
+    let entries = JksReader::new(bytes)
+        .and_then(JksReader::entries)
+        .ok_or_else(|| store_key.error("it is not a complete JKS file"))?;
     // Without a password Java reads the certificates and leaves the sum unchecked.
     if let Some(password) = &passwords.store {
         let mut store = jks::KeyStore::new();
-        store.load(bytes, &latin(place, password)?).map_err(|_| {
-            let key = place.beside("password");
-            place.wrong(format_args!("{key} does not open it"))
+        store.load(bytes, &to_latin1(store_key, password)?).map_err(|_| {
+            let key = store_key.sibling_key("password");
+            store_key.error(format_args!("{key} does not open it"))
         })?;
     }
     let mut contents = Contents::default();
@@ -51,11 +55,15 @@ pub(super) fn read(place: &Place, bytes: &[u8], passwords: &Passwords) -> Result
         match entry {
             Entry::Trusted(der) => contents.trusted.push(certificate(der)),
             // What a trust store has of keys is their certificates.
-            Entry::Key { alias, locked, chain } => contents.keys.push(KeyEntry {
+            Entry::Key {
                 alias,
-                key: match place.purpose {
-                    Purpose::Key => private_key(place, locked, passwords)?,
-                    Purpose::Trust => PrivatePkcs8KeyDer::from(Vec::new()),
+                encrypted,
+                chain,
+            } => contents.keys.push(KeyEntry {
+                alias,
+                key: match store_key.purpose {
+                    StorePurpose::Key => private_key(store_key, encrypted, passwords)?,
+                    StorePurpose::Trust => PrivatePkcs8KeyDer::from(Vec::new()),
                 }
                 .into(),
                 chain: chain.into_iter().map(certificate).collect(),
@@ -70,72 +78,75 @@ fn certificate(der: &[u8]) -> CertificateDer<'static> {
 }
 
 fn private_key(
-    place: &Place,
-    locked: &[u8],
+    store_key: &StoreConfigKey,
+    encrypted: &[u8],
     passwords: &Passwords,
 ) -> Result<PrivatePkcs8KeyDer<'static>, TlsError> {
     let (key, password) = match (&passwords.key, &passwords.store) {
-        (Some(password), _) => (place.key_password(), password),
-        (None, Some(password)) => (place.beside("password"), password),
+        (Some(password), _) => (store_key.key_password(), password),
+        (None, Some(password)) => (store_key.sibling_key("password"), password),
         (None, None) => {
-            let key = place.beside("password");
-            return Err(place.wrong(format_args!("it has a password; set {key}")));
+            let key = store_key.sibling_key("password");
+            return Err(store_key.error(format_args!("it has a password; set {key}")));
         }
     };
-    if !is_locked_key(locked) {
-        return Err(place.wrong("the private key in it cannot be read"));
+    if !is_encrypted_key(encrypted) {
+        return Err(store_key.error("the private key in it cannot be read"));
     }
-    let plain = jks::keyprotector::decrypt(locked, &latin(place, password)?, password_bytes);
+    let plain = jks::keyprotector::decrypt(encrypted, &to_latin1(store_key, password)?, password_bytes);
     let plain = plain.map_err(|_| {
         let hint = match &passwords.key {
             Some(_) => String::new(),
-            None => format!("; if it has a password of its own, set {}", place.key_password()),
+            None => format!(
+                "; if it has a password of its own, set {}",
+                store_key.key_password()
+            ),
         };
-        place.wrong(format_args!("{key} does not open the private key in it{hint}"))
+        store_key.error(format_args!("{key} does not open the private key in it{hint}"))
     })?;
     Ok(plain.into())
 }
 
 /// The format knows characters of 16 bits, the library one byte for each.
-fn latin(place: &Place, password: &Secret) -> Result<Vec<u8>, TlsError> {
+fn to_latin1(store_key: &StoreConfigKey, password: &Secret) -> Result<Vec<u8>, TlsError> {
     let bytes = password.reveal().chars().map(u8::try_from);
     bytes.collect::<Result<_, _>>().map_err(|_| {
-        place.wrong("its password has characters that are not read in JKS; `keytool -importkeystore -deststoretype PKCS12` converts the file")
+        store_key.error("its password has characters that are not read in JKS; `keytool -importkeystore -deststoretype PKCS12` converts the file")
     })
 }
 
 /// Whether it is what the library takes for granted: an algorithm, then bytes.
-fn is_locked_key(locked: &[u8]) -> bool {
-    let read = |reader: &mut SliceReader<'_>| {
+fn is_encrypted_key(encrypted: &[u8]) -> bool {
+    let parsed = |reader: &mut SliceReader<'_>| {
         reader.sequence(|reader| {
             let _: AlgorithmIdentifierRef<'_> = reader.decode()?;
             let _: &OctetStringRef = reader.decode()?;
             pkcs8::der::Result::Ok(())
         })
     };
-    let reader = SliceReader::new(locked);
-    reader.is_ok_and(|mut reader| read(&mut reader).is_ok() && reader.is_finished())
+    let reader = SliceReader::new(encrypted);
+    reader.is_ok_and(|mut reader| parsed(&mut reader).is_ok() && reader.is_finished())
 }
 
 /// Goes through a file; `None` as soon as something does not add up.
-struct Walk<'a> {
+struct JksReader<'a> {
     rest: &'a [u8],
     version: u32,
 }
 
-impl<'a> Walk<'a> {
-    fn new(bytes: &'a [u8]) -> Option<Walk<'a>> {
+impl<'a> JksReader<'a> {
+    fn new(bytes: &'a [u8]) -> Option<JksReader<'a>> {
         let content = bytes.len().checked_sub(DIGEST_BYTES)?;
-        let mut walk = Walk {
+        let mut reader = JksReader {
             rest: bytes[..content].strip_prefix(MAGIC)?,
             version: 0,
         };
-        walk.version = walk.number()?;
-        Some(walk)
+        reader.version = reader.read_u32()?;
+        Some(reader)
     }
 
     fn entries(mut self) -> Option<Vec<Entry<'a>>> {
-        let count = self.number()?;
+        let count = self.read_u32()?;
         let mut entries = Vec::new();
         for _ in 0..count {
             entries.push(self.entry()?);
@@ -144,22 +155,26 @@ impl<'a> Walk<'a> {
     }
 
     fn entry(&mut self) -> Option<Entry<'a>> {
-        let tag = self.number()?;
-        let alias = String::from_utf8(self.short()?.to_vec()).ok()?;
+        let tag = self.read_u32()?;
+        let alias = String::from_utf8(self.read_short_bytes()?.to_vec()).ok()?;
         let time = u64::from_be_bytes(self.take(8)?.try_into().ok()?);
         if TIME_MAX < time {
             return None;
         }
         match tag {
             1 => {
-                let locked = self.long()?;
-                let count = self.number()?;
+                let encrypted = self.read_long_bytes()?;
+                let count = self.read_u32()?;
                 // The library makes room for as many as are promised; each takes four bytes at least.
                 if self.rest.len() / 4 < usize::try_from(count).ok()? {
                     return None;
                 }
                 let chain = (0..count).map(|_| self.certificate()).collect::<Option<_>>()?;
-                Some(Entry::Key { alias, locked, chain })
+                Some(Entry::Key {
+                    alias,
+                    encrypted,
+                    chain,
+                })
             }
             2 => Some(Entry::Trusted(self.certificate()?)),
             _ => None,
@@ -168,26 +183,26 @@ impl<'a> Walk<'a> {
 
     fn certificate(&mut self) -> Option<&'a [u8]> {
         match self.version {
-            1 => self.long(),
+            1 => self.read_long_bytes(),
             2 => {
-                std::str::from_utf8(self.short()?).ok()?;
-                self.long()
+                std::str::from_utf8(self.read_short_bytes()?).ok()?;
+                self.read_long_bytes()
             }
             _ => None,
         }
     }
 
-    fn number(&mut self) -> Option<u32> {
+    fn read_u32(&mut self) -> Option<u32> {
         Some(u32::from_be_bytes(self.take(4)?.try_into().ok()?))
     }
 
-    fn short(&mut self) -> Option<&'a [u8]> {
+    fn read_short_bytes(&mut self) -> Option<&'a [u8]> {
         let length = u16::from_be_bytes(self.take(2)?.try_into().ok()?);
         self.take(length.into())
     }
 
-    fn long(&mut self) -> Option<&'a [u8]> {
-        let length = self.number()?;
+    fn read_long_bytes(&mut self) -> Option<&'a [u8]> {
+        let length = self.read_u32()?;
         self.take(usize::try_from(length).ok()?)
     }
 

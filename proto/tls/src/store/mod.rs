@@ -10,66 +10,66 @@ mod pkcs12;
 use metadata::config::StoreType;
 use rustls::pki_types::CertificateDer;
 
-pub(crate) use entries::{OwnKey, Passwords};
+pub(crate) use entries::{IdentityKey, Passwords};
 
-use crate::error::{Place, TlsError};
+use crate::error::{StoreConfigKey, TlsError};
 use entries::Contents;
 
 /// The key and the certificates that a key store gives.
-pub(crate) fn own_key(
-    place: &Place,
+pub(crate) fn load_identity_key(
+    store_key: &StoreConfigKey,
     kind: StoreType,
     bytes: &[u8],
     passwords: &Passwords,
-) -> Result<OwnKey, TlsError> {
-    let contents = contents(place, kind, bytes, passwords)?;
-    entries::first_that_fits(place, contents.keys)
+) -> Result<IdentityKey, TlsError> {
+    let contents = parse_contents(store_key, kind, bytes, passwords)?;
+    entries::first_usable_key(store_key, contents.keys)
 }
 
 /// The certificates that a trust store gives.
-pub(crate) fn trusted(
-    place: &Place,
+pub(crate) fn load_trusted(
+    store_key: &StoreConfigKey,
     kind: StoreType,
     bytes: &[u8],
     passwords: &Passwords,
 ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let contents = contents(place, kind, bytes, passwords)?;
+    let contents = parse_contents(store_key, kind, bytes, passwords)?;
     let mut trusted = contents.trusted;
     // As in Java, a key store that is taken as a trust store trusts what belongs to its keys.
-    let ends = contents
+    let leaves = contents
         .keys
         .into_iter()
         .filter_map(|entry| entry.chain.into_iter().next());
-    trusted.extend(ends);
+    trusted.extend(leaves);
     if !trusted
         .iter()
         .any(|der| x509_parser::parse_x509_certificate(der).is_ok())
     {
-        return Err(place.wrong("there is no certificate in it that can be read"));
+        return Err(store_key.error("there is no certificate in it that can be read"));
     }
     Ok(trusted)
 }
 
-fn contents(
-    place: &Place,
+fn parse_contents(
+    store_key: &StoreConfigKey,
     kind: StoreType,
     bytes: &[u8],
     passwords: &Passwords,
 ) -> Result<Contents, TlsError> {
-    let found =
-        type_of(bytes).ok_or_else(|| place.wrong("it is neither PEM, PKCS12 nor JKS, or not complete"))?;
+    let found = detect_type(bytes)
+        .ok_or_else(|| store_key.error("it is neither PEM, PKCS12 nor JKS, or not complete"))?;
     if (found == StoreType::Pem) != (kind == StoreType::Pem) {
-        return Err(place.other_type(found));
+        return Err(store_key.type_mismatch(found));
     }
     match found {
-        StoreType::Pem => pem::read(place, bytes, passwords.key.as_ref()),
-        StoreType::Pkcs12 => pkcs12::read(place, bytes, passwords),
-        StoreType::Jks => jks::read(place, bytes, passwords),
+        StoreType::Pem => pem::read(store_key, bytes, passwords.key.as_ref()),
+        StoreType::Pkcs12 => pkcs12::read(store_key, bytes, passwords),
+        StoreType::Jks => jks::read(store_key, bytes, passwords),
     }
 }
 
 /// What the bytes are, whatever the configuration calls them: Java too reads PKCS12 where JKS is said, and the reverse.
-fn type_of(bytes: &[u8]) -> Option<StoreType> {
+fn detect_type(bytes: &[u8]) -> Option<StoreType> {
     if jks::is_jks(bytes) {
         Some(StoreType::Jks)
     } else if bytes.first() == Some(&0x30) {

@@ -7,7 +7,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
 use super::entries::{Contents, KeyEntry};
-use crate::error::{Place, Purpose, TlsError};
+use crate::error::{StoreConfigKey, StorePurpose, TlsError};
 
 const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";
@@ -19,26 +19,30 @@ struct Block<'a> {
 }
 
 pub(super) fn is_pem(bytes: &[u8]) -> bool {
-    text_of(bytes).contains(BEGIN)
+    decode_text(bytes).contains(BEGIN)
 }
 
 /// Around the blocks may be anything, in any encoding.
-fn text_of(bytes: &[u8]) -> String {
+fn decode_text(bytes: &[u8]) -> String {
     host::decode_text(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into())
 }
 
-pub(super) fn read(place: &Place, bytes: &[u8], key_password: Option<&Secret>) -> Result<Contents, TlsError> {
-    let text = text_of(bytes);
+pub(super) fn read(
+    store_key: &StoreConfigKey,
+    bytes: &[u8],
+    key_password: Option<&Secret>,
+) -> Result<Contents, TlsError> {
+    let text = decode_text(bytes);
     let mut certificates = Vec::new();
     let mut keys = Vec::new();
-    for block in blocks(place, &text)? {
+    for block in blocks(store_key, &text)? {
         if block.label.ends_with("CERTIFICATE") {
-            certificates.push(certificate(place, &block)?);
-        } else if block.label.ends_with("PRIVATE KEY") && place.purpose == Purpose::Key {
-            keys.push(private_key(place, &block, key_password)?);
+            certificates.push(certificate(store_key, &block)?);
+        } else if block.label.ends_with("PRIVATE KEY") && store_key.purpose == StorePurpose::Key {
+            keys.push(private_key(store_key, &block, key_password)?);
         }
     }
-    if place.purpose == Purpose::Trust {
+    if store_key.purpose == StorePurpose::Trust {
         return Ok(Contents {
             keys: Vec::new(),
             trusted: certificates,
@@ -55,10 +59,10 @@ pub(super) fn read(place: &Place, bytes: &[u8], key_password: Option<&Secret>) -
     })
 }
 
-fn blocks<'a>(place: &Place, text: &'a str) -> Result<Vec<Block<'a>>, TlsError> {
+fn blocks<'a>(store_key: &StoreConfigKey, text: &'a str) -> Result<Vec<Block<'a>>, TlsError> {
     let mut blocks = Vec::new();
     let mut rest = text;
-    while let Some((_, begun)) = rest.split_once(BEGIN) {
+    while let Some((_, block_start)) = rest.split_once(BEGIN) {
         // What stands there otherwise may be a part of the key, which nobody must see.
         let is_label = |text: &str| {
             text.len() <= 40
@@ -66,72 +70,75 @@ fn blocks<'a>(place: &Place, text: &'a str) -> Result<Vec<Block<'a>>, TlsError> 
                     .bytes()
                     .all(|byte| byte == b' ' || byte.is_ascii_uppercase() || byte.is_ascii_digit())
         };
-        let begun = begun.split_once(DASHES).filter(|(label, _)| is_label(label));
-        let (label, body) = begun.ok_or_else(|| place.wrong("a line that begins a block is not complete"))?;
+        let block_start = block_start
+            .split_once(DASHES)
+            .filter(|(label, _)| is_label(label));
+        let (label, body) =
+            block_start.ok_or_else(|| store_key.error("a line that begins a block is not complete"))?;
         let end = format!("-----END {label}-----");
         let (text, after) = body
             .split_once(&end)
-            .ok_or_else(|| place.wrong(format_args!("the block {label} has no end")))?;
+            .ok_or_else(|| store_key.error(format_args!("the block {label} has no end")))?;
         blocks.push(Block { label, text });
         rest = after;
     }
     Ok(blocks)
 }
 
-fn certificate(place: &Place, block: &Block<'_>) -> Result<CertificateDer<'static>, TlsError> {
-    let der = decoded(place, block)?;
+fn certificate(store_key: &StoreConfigKey, block: &Block<'_>) -> Result<CertificateDer<'static>, TlsError> {
+    let der = decode_block(store_key, block)?;
     // A "trusted certificate" of openssl has more behind the certificate.
     let length = match x509_parser::parse_x509_certificate(&der) {
         Ok((rest, _)) => der.len() - rest.len(),
-        Err(_) => return Err(place.wrong("a certificate in it cannot be read")),
+        Err(_) => return Err(store_key.error("a certificate in it cannot be read")),
     };
     Ok(CertificateDer::from(der[..length].to_vec()))
 }
 
 fn private_key(
-    place: &Place,
+    store_key: &StoreConfigKey,
     block: &Block<'_>,
     password: Option<&Secret>,
 ) -> Result<PrivateKeyDer<'static>, TlsError> {
     if block.text.contains("Proc-Type:") {
-        return Err(place.wrong(format_args!(
+        return Err(store_key.error(format_args!(
             "the key is encrypted in an old way; `openssl pkcs8 -topk8 -in FILE` writes it in one that is read",
         )));
     }
-    let der = decoded(place, block)?;
+    let der = decode_block(store_key, block)?;
     match block.label {
         "RSA PRIVATE KEY" => Ok(PrivateKeyDer::Pkcs1(der.into())),
         "EC PRIVATE KEY" => Ok(PrivateKeyDer::Sec1(der.into())),
         "PRIVATE KEY" => Ok(PrivateKeyDer::Pkcs8(der.into())),
-        "ENCRYPTED PRIVATE KEY" => decrypted(place, &der, password),
-        other => Err(place.wrong(format_args!("{other} is no key that can be read; PKCS #8 is"))),
+        "ENCRYPTED PRIVATE KEY" => decrypt_key(store_key, &der, password),
+        other => Err(store_key.error(format_args!("{other} is no key that can be read; PKCS #8 is"))),
     }
 }
 
-fn decrypted(
-    place: &Place,
+fn decrypt_key(
+    store_key: &StoreConfigKey,
     der: &[u8],
     password: Option<&Secret>,
 ) -> Result<PrivateKeyDer<'static>, TlsError> {
-    let key = place.key_password();
+    let key = store_key.key_password();
     let Some(password) = password else {
-        return Err(place.wrong(format_args!("the key in it is encrypted; set {key}")));
+        return Err(store_key.error(format_args!("the key in it is encrypted; set {key}")));
     };
     let info = EncryptedPrivateKeyInfoRef::try_from(der).map_err(|_| {
-        place.wrong("the key in it is encrypted in a way that is not read; `openssl pkcs8 -topk8 -v2 aes256` writes one that is")
+        store_key.error("the key in it is encrypted in a way that is not read; `openssl pkcs8 -topk8 -v2 aes256` writes one that is")
     })?;
     let plain = info.decrypt(password.reveal());
-    let plain = plain.map_err(|_| place.wrong(format_args!("{key} does not open the key in it")))?;
+    let plain = plain.map_err(|_| store_key.error(format_args!("{key} does not open the key in it")))?;
     Ok(PrivatePkcs8KeyDer::from(plain.as_bytes().to_vec()).into())
 }
 
 /// The library reads whole lines, and fewer kinds of blocks, so it gets the text of the block as it likes it.
-fn decoded(place: &Place, block: &Block<'_>) -> Result<Vec<u8>, TlsError> {
+fn decode_block(store_key: &StoreConfigKey, block: &Block<'_>) -> Result<Vec<u8>, TlsError> {
     let mut text = String::with_capacity(block.text.len() + 64);
     text.push_str("-----BEGIN PRIVATE KEY-----\n");
     text.extend(block.text.split_whitespace());
     text.push_str("\n-----END PRIVATE KEY-----\n");
     let key = PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes())
-        .map_err(|_| place.wrong(format_args!("the block {} is no base64", block.label)))?;
+        .map_err(|_| store_key.error(format_args!("the block {} is no base64", block.label)))?;
     Ok(key.secret_pkcs8_der().to_vec())
 }

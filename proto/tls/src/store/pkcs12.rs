@@ -5,13 +5,17 @@ use p12_keystore::{CertificateBag, Pkcs12Archive, PrivateKeyBag};
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 
 use super::entries::{Contents, KeyEntry, Passwords};
-use crate::error::{Place, TlsError};
+use crate::error::{StoreConfigKey, TlsError};
 
-pub(super) fn read(place: &Place, bytes: &[u8], passwords: &Passwords) -> Result<Contents, TlsError> {
+pub(super) fn read(
+    store_key: &StoreConfigKey,
+    bytes: &[u8],
+    passwords: &Passwords,
+) -> Result<Contents, TlsError> {
     let password = passwords.store.as_ref().map(|secret| secret.reveal());
     let archive = Pkcs12Archive::from_pkcs12(bytes, password.unwrap_or_default())
-        .map_err(|error| unreadable(place, bytes, password.is_some(), &error))?;
-    let trusted = trusted(&archive.certs, archive.keys.is_empty());
+        .map_err(|error| parse_error(store_key, bytes, password.is_some(), &error))?;
+    let trusted = load_trusted(&archive.certs, archive.keys.is_empty());
     let keys = archive.keys.into_iter().map(|key| entry(key, &archive.certs));
     Ok(Contents {
         keys: keys.collect(),
@@ -21,7 +25,7 @@ pub(super) fn read(place: &Place, bytes: &[u8], passwords: &Passwords) -> Result
 
 /// Java trusts only certificates that `keytool` marked. A store of certificates alone that has no mark at all is openssl's, and
 /// then nothing but trust can be meant.
-fn trusted(certificates: &[CertificateBag], is_without_keys: bool) -> Vec<CertificateDer<'static>> {
+fn load_trusted(certificates: &[CertificateBag], is_without_keys: bool) -> Vec<CertificateDer<'static>> {
     let is_marked = certificates.iter().any(|bag| bag.trusted);
     let taken = certificates
         .iter()
@@ -32,13 +36,13 @@ fn trusted(certificates: &[CertificateBag], is_without_keys: bool) -> Vec<Certif
 /// A key with its certificate first, and with all others of the store, from which the chain is made.
 fn entry(key: PrivateKeyBag, certificates: &[CertificateBag]) -> KeyEntry {
     let id = key.local_key_id.as_ref().map(AsRef::as_ref);
-    let is_own = |bag: &&CertificateBag| id.is_some() && bag.local_key_id.as_deref() == id;
-    let own = certificates.iter().filter(is_own);
-    let others = certificates.iter().filter(|bag| !is_own(bag));
+    let is_matching = |bag: &&CertificateBag| id.is_some() && bag.local_key_id.as_deref() == id;
+    let matching = certificates.iter().filter(is_matching);
+    let others = certificates.iter().filter(|bag| !is_matching(bag));
     KeyEntry {
         alias: key.friendly_name.unwrap_or_default(),
         key: PrivatePkcs8KeyDer::from(key.key.as_der().to_vec()).into(),
-        chain: own.chain(others).map(der).collect(),
+        chain: matching.chain(others).map(der).collect(),
     }
 }
 
@@ -46,24 +50,24 @@ fn der(bag: &CertificateBag) -> CertificateDer<'static> {
     CertificateDer::from(bag.cert.as_der().to_vec())
 }
 
-fn unreadable(place: &Place, bytes: &[u8], has_password: bool, error: &Error) -> TlsError {
-    let key = place.beside("password");
+fn parse_error(store_key: &StoreConfigKey, bytes: &[u8], has_password: bool, error: &Error) -> TlsError {
+    let key = store_key.sibling_key("password");
     match error {
         Error::MacError(_) | Error::UnpadError | Error::Pkcs5Error(_) if has_password => {
-            place.wrong(format_args!("{key} does not open it"))
+            store_key.error(format_args!("{key} does not open it"))
         }
         Error::MacError(_) | Error::UnpadError | Error::Pkcs5Error(_) => {
-            place.wrong(format_args!("it has a password; set {key}"))
+            store_key.error(format_args!("it has a password; set {key}"))
         }
         Error::UnsupportedEncryptionScheme | Error::UnsupportedMacAlgorithm | Error::InvalidParameters => {
-            place.wrong(
+            store_key.error(
                 "it is encrypted in a way that is not read; `keytool -importkeystore` writes one that is",
             )
         }
         _ if x509_parser::parse_x509_certificate(bytes).is_ok() => {
-            place.wrong("it is a bare certificate; `openssl x509 -inform DER -in FILE` writes it as PEM")
+            store_key.error("it is a bare certificate; `openssl x509 -inform DER -in FILE` writes it as PEM")
         }
-        _ => place.wrong(
+        _ => store_key.error(
             "it is not complete, or no PKCS12 that can be read; `keytool -importkeystore` writes it anew",
         ),
     }

@@ -11,7 +11,7 @@ use super::*;
 const DAY: i64 = 24 * 60 * 60;
 
 /// A certificate of itself, good in the years from 2030 to 2040 at most.
-fn own(from: (i32, u8, u8), until: (i32, u8, u8)) -> String {
+fn self_signed_pem(from: (i32, u8, u8), until: (i32, u8, u8)) -> String {
     let mut params = CertificateParams::new(["a.example".to_owned()]).unwrap();
     params.distinguished_name = rcgen::DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, "a");
@@ -25,11 +25,11 @@ fn at(year: i32, month: u8, day: u8) -> i64 {
     date_time_ymd(year, month, day).unix_timestamp()
 }
 
-fn folder(text: &str) -> (TempDir, PathBuf) {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("own.pem");
+fn temp_store(text: &str) -> (TempDir, PathBuf) {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("own.pem");
     std::fs::write(&path, text).unwrap();
-    (folder, path)
+    (dir, path)
 }
 
 fn settings(path: &Path) -> TlsSettings {
@@ -54,77 +54,81 @@ fn settings(path: &Path) -> TlsSettings {
 
 #[test]
 fn trouble_is_told_once_when_it_lasts_and_a_renewal_at_once() {
-    let first = own((2030, 1, 1), (2040, 1, 1));
-    let (_folder, path) = folder(&first);
+    let first = self_signed_pem((2030, 1, 1), (2040, 1, 1));
+    let (_dir, path) = temp_store(&first);
     let now = at(2031, 1, 1);
     let tls = Tls::open_at(&settings(&path), now).unwrap();
-    let place = format!("listener.name.outside.ssl.keystore.location={}", path.display());
+    let store_key = format!("listener.name.outside.ssl.keystore.location={}", path.display());
     assert_eq!(tls.refresh_at(now), []);
 
     // It is being written, and whole at the next look.
     std::fs::write(&path, &first[..100]).unwrap();
     assert_eq!(tls.refresh_at(now), []);
-    assert!(tls.trouble().is_some());
-    std::fs::write(&path, own((2030, 1, 1), (2035, 1, 1))).unwrap();
-    let told = format!("{place}: a new certificate is in use, that of CN=a, until 2035-01-01 00:00 UTC");
-    assert_eq!(tls.refresh_at(now), [News::Good(told)]);
-    assert_eq!(tls.trouble(), None);
+    assert!(tls.reload_error().is_some());
+    std::fs::write(&path, self_signed_pem((2030, 1, 1), (2035, 1, 1))).unwrap();
+    let reported =
+        format!("{store_key}: a new certificate is in use, that of CN=a, until 2035-01-01 00:00 UTC");
+    assert_eq!(tls.refresh_at(now), [ReloadEvent::Info(reported)]);
+    assert_eq!(tls.reload_error(), None);
 
     std::fs::write(&path, "nothing").unwrap();
     assert_eq!(tls.refresh_at(now), []);
-    let told = tls.refresh_at(now);
+    let reported = tls.refresh_at(now);
     assert!(
-        matches!(&told[..], [News::Bad(text)] if text.starts_with(&place) && text.ends_with("stays in use"))
+        matches!(&reported[..], [ReloadEvent::Warning(text)] if text.starts_with(&store_key) && text.ends_with("stays in use"))
     );
     assert_eq!(tls.refresh_at(now), []);
 }
 
 #[test]
 fn a_certificate_that_is_not_valid_yet_is_taken_when_it_is() {
-    let (_folder, path) = folder(&own((2030, 1, 1), (2040, 1, 1)));
+    let (_dir, path) = temp_store(&self_signed_pem((2030, 1, 1), (2040, 1, 1)));
     let tls = Tls::open_at(&settings(&path), at(2031, 1, 1)).unwrap();
 
-    std::fs::write(&path, own((2032, 1, 1), (2039, 1, 1))).unwrap();
+    std::fs::write(&path, self_signed_pem((2032, 1, 1), (2039, 1, 1))).unwrap();
     tls.refresh_at(at(2031, 12, 31));
-    assert!(tls.trouble().unwrap().contains("valid only from 2032-01-01"));
+    assert!(tls.reload_error().unwrap().contains("valid only from 2032-01-01"));
     tls.refresh_at(at(2032, 1, 1));
 
-    assert_eq!(tls.trouble(), None);
+    assert_eq!(tls.reload_error(), None);
     assert_eq!(tls.certificates()[0].not_after, at(2039, 1, 1) * 1000);
 }
 
 #[test]
 fn an_end_that_comes_near_is_told_each_day_and_when_it_has_come() {
-    let (_folder, path) = folder(&own((2030, 1, 1), (2040, 1, 31)));
+    let (_dir, path) = temp_store(&self_signed_pem((2030, 1, 1), (2040, 1, 31)));
     let end = at(2040, 1, 31);
     let tls = Tls::open_at(&settings(&path), end - 60 * DAY).unwrap();
-    let told = |now| tls.refresh_at(now).len();
+    let reported = |now| tls.refresh_at(now).len();
 
-    assert_eq!(told(end - 31 * DAY), 0);
-    assert_eq!(told(end - 29 * DAY), 1);
-    assert_eq!(told(end - 29 * DAY + 3600), 0);
-    assert_eq!(told(end - 28 * DAY), 1);
-    assert_eq!(told(end - 60), 1);
+    assert_eq!(reported(end - 31 * DAY), 0);
+    assert_eq!(reported(end - 29 * DAY), 1);
+    assert_eq!(reported(end - 29 * DAY + 3600), 0);
+    assert_eq!(reported(end - 28 * DAY), 1);
+    assert_eq!(reported(end - 60), 1);
     let ended = "listener.name.outside.ssl.keystore.location: the certificate of CN=a expired at 2040-01-31 00:00 UTC; renew it";
-    assert_eq!(tls.refresh_at(end + 1), [News::Bad(ended.to_owned())]);
-    assert_eq!(told(end + 60), 0);
-    assert_eq!(told(end + DAY + 1), 1);
+    assert_eq!(tls.refresh_at(end + 1), [ReloadEvent::Warning(ended.to_owned())]);
+    assert_eq!(reported(end + 60), 0);
+    assert_eq!(reported(end + DAY + 1), 1);
 }
 
 #[test]
 fn what_several_read_from_the_same_file_is_told_once() {
-    let (_folder, path) = folder(&own((2030, 1, 1), (2040, 1, 1)));
+    let (_dir, path) = temp_store(&self_signed_pem((2030, 1, 1), (2040, 1, 1)));
     let now = at(2031, 1, 1);
     let mut others = settings(&path);
     others.prefix = String::new();
     others.client_auth = ClientAuth::Required;
     let all = [settings(&path), others].map(|settings| Tls::open_at(&settings, now).unwrap());
 
-    std::fs::write(&path, own((2030, 1, 1), (2031, 1, 20))).unwrap();
-    let told = news_of(&all, now);
+    std::fs::write(&path, self_signed_pem((2030, 1, 1), (2031, 1, 20))).unwrap();
+    let reported = reload_all(&all, now);
 
     // That there is a new one, and that it ends soon.
-    assert!(matches!(&told[..], [News::Good(_), News::Bad(_)]), "{told:?}");
+    assert!(
+        matches!(&reported[..], [ReloadEvent::Info(_), ReloadEvent::Warning(_)]),
+        "{reported:?}"
+    );
     for tls in &all {
         assert_eq!(tls.certificates()[0].not_after, at(2031, 1, 20) * 1000);
     }
@@ -132,16 +136,16 @@ fn what_several_read_from_the_same_file_is_told_once() {
 
 #[tokio::test]
 async fn files_are_looked_at_again_and_again() {
-    let until = |year| own((2020, 1, 1), (year, 1, 1));
-    let (_folder, path) = folder(&until(4000));
+    let until = |year| self_signed_pem((2020, 1, 1), (year, 1, 1));
+    let (_dir, path) = temp_store(&until(4000));
     let tls = Tls::open(&settings(&path)).unwrap();
-    let keeper = tokio::spawn(Tls::keep_fresh(vec![tls.clone()]));
-    let mut ask = tokio::time::interval(Duration::from_millis(20));
+    let keeper = tokio::spawn(Tls::reload_loop(vec![tls.clone()]));
+    let mut args = tokio::time::interval(Duration::from_millis(20));
 
     for year in [4001, 4002] {
         std::fs::write(&path, until(year)).unwrap();
         while tls.certificates()[0].not_after != at(year, 1, 1) * 1000 {
-            ask.tick().await;
+            args.tick().await;
         }
     }
 

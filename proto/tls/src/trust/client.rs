@@ -12,51 +12,51 @@ use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, ExtendedKeyPurpose, SignatureScheme,
 };
 
-use super::Trust;
+use super::TrustRoots;
 
 /// Says who may come in, where a good certificate is not enough.
-type Judge = dyn Fn(&CertificateDer<'_>) -> bool + Send + Sync;
+type CertificateCheck = dyn Fn(&CertificateDer<'_>) -> bool + Send + Sync;
 
 /// Checks what clients show.
 #[derive(Clone)]
-pub(crate) struct OfClients {
-    trust: Arc<Trust>,
+pub(crate) struct ClientVerifier {
+    trust: Arc<TrustRoots>,
     /// Checks chains; there is none without authorities.
-    chains: Option<Arc<dyn ClientCertVerifier>>,
+    chain_verifier: Option<Arc<dyn ClientCertVerifier>>,
     is_required: bool,
-    judge: Option<Arc<Judge>>,
+    check: Option<Arc<CertificateCheck>>,
 }
 
-impl OfClients {
-    pub fn new(trust: Arc<Trust>, provider: Arc<CryptoProvider>, is_required: bool) -> OfClients {
-        let chains = WebPkiClientVerifier::builder_with_provider(trust.authorities.clone(), provider);
-        OfClients {
+impl ClientVerifier {
+    pub fn new(trust: Arc<TrustRoots>, provider: Arc<CryptoProvider>, is_required: bool) -> ClientVerifier {
+        let chain_verifier = WebPkiClientVerifier::builder_with_provider(trust.roots.clone(), provider);
+        ClientVerifier {
             trust,
-            chains: chains.build().ok(),
+            chain_verifier: chain_verifier.build().ok(),
             is_required,
-            judge: None,
+            check: None,
         }
     }
 
     /// The same, where `judge` must also agree.
-    pub fn judged_by(
+    pub fn with_check(
         &self,
-        judge: impl Fn(&CertificateDer<'_>) -> bool + Send + Sync + 'static,
-    ) -> OfClients {
-        OfClients {
-            judge: Some(Arc::new(judge)),
+        check: impl Fn(&CertificateDer<'_>) -> bool + Send + Sync + 'static,
+    ) -> ClientVerifier {
+        ClientVerifier {
+            check: Some(Arc::new(check)),
             ..self.clone()
         }
     }
 }
 
-impl fmt::Debug for OfClients {
+impl fmt::Debug for ClientVerifier {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("OfClients").field(&self.trust).finish()
+        f.debug_tuple("ClientVerifier").field(&self.trust).finish()
     }
 }
 
-impl ClientCertVerifier for OfClients {
+impl ClientCertVerifier for ClientVerifier {
     fn client_auth_mandatory(&self) -> bool {
         self.is_required
     }
@@ -72,13 +72,19 @@ impl ClientCertVerifier for OfClients {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         let purpose = ExtendedKeyPurpose::ClientAuth;
-        if !self.trust.takes(end_entity, intermediates, now, &purpose)? {
-            let chains = self.chains.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-            chains.verify_client_cert(end_entity, intermediates, now)?;
+        if !self
+            .trust
+            .verify_java_compatible(end_entity, intermediates, now, &purpose)?
+        {
+            let chain_verifier = self
+                .chain_verifier
+                .as_ref()
+                .ok_or(CertificateError::UnknownIssuer)?;
+            chain_verifier.verify_client_cert(end_entity, intermediates, now)?;
         }
-        match &self.judge {
+        match &self.check {
             // The other end hears `access_denied`.
-            Some(judge) if !judge(end_entity) => Err(CertificateError::ApplicationVerificationFailure.into()),
+            Some(check) if !check(end_entity) => Err(CertificateError::ApplicationVerificationFailure.into()),
             _ => Ok(ClientCertVerified::assertion()),
         }
     }

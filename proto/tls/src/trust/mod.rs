@@ -9,6 +9,6 @@ mod client;
 mod names;
 mod server;
 
-pub(crate) use authorities::Trust;
-pub(crate) use client::OfClients;
-pub(crate) use server::OfServers;
+pub(crate) use authorities::TrustRoots;
+pub(crate) use client::ClientVerifier;
+pub(crate) use server::ServerVerifier;

@@ -10,24 +10,24 @@ use x509_parser::x509::X509Version;
 
 /// Looks for the host among the alternative names. Where those have no name of a host at all, Java takes the common name, but
 /// never for an address.
-pub(super) fn check(der: &CertificateDer<'_>, dialled: &ServerName<'_>) -> Result<(), Error> {
-    let (_, read) = x509_parser::parse_x509_certificate(der).map_err(|_| CertificateError::BadEncoding)?;
-    let checked = match read.version() {
-        X509Version::V3 => verify_server_name(&ParsedCertificate::try_from(der)?, dialled),
+pub(super) fn check_hostname(der: &CertificateDer<'_>, server_name: &ServerName<'_>) -> Result<(), Error> {
+    let (_, parsed) = x509_parser::parse_x509_certificate(der).map_err(|_| CertificateError::BadEncoding)?;
+    let checked = match parsed.version() {
+        X509Version::V3 => verify_server_name(&ParsedCertificate::try_from(der)?, server_name),
         // Before that there were no alternative names.
         _ => Err(Error::from(CertificateError::NotValidForNameContext {
-            expected: dialled.to_owned(),
+            expected: server_name.to_owned(),
             presented: Vec::new(),
         })),
     };
-    match dialled {
-        ServerName::DnsName(name) if !names_a_host(&read) && has_common_name(&read, name) => Ok(()),
+    match server_name {
+        ServerName::DnsName(name) if !has_dns_name(&parsed) && has_common_name(&parsed, name) => Ok(()),
         _ => checked,
     }
 }
 
-fn names_a_host(read: &X509Certificate<'_>) -> bool {
-    match read.subject_alternative_name() {
+fn has_dns_name(parsed: &X509Certificate<'_>) -> bool {
+    match parsed.subject_alternative_name() {
         Ok(Some(names)) => {
             let mut names = names.value.general_names.iter();
             // One that cannot be read is none that the common name may stand in for.
@@ -38,15 +38,20 @@ fn names_a_host(read: &X509Certificate<'_>) -> bool {
     }
 }
 
-fn has_common_name(read: &X509Certificate<'_>, dialled: &DnsName<'_>) -> bool {
-    let Some(Ok(common)) = read.subject().iter_common_name().last().map(|name| name.as_str()) else {
+fn has_common_name(parsed: &X509Certificate<'_>, server_name: &DnsName<'_>) -> bool {
+    let Some(Ok(common)) = parsed
+        .subject()
+        .iter_common_name()
+        .last()
+        .map(|name| name.as_str())
+    else {
         return false;
     };
-    let dialled = dialled.as_ref();
-    let (common, dialled) = match (common.strip_prefix("*."), dialled.split_once('.')) {
+    let server_name = server_name.as_ref();
+    let (common, server_name) = match (common.strip_prefix("*."), server_name.split_once('.')) {
         // A star stands for one label, and not for all of a domain.
         (Some(domain), Some((_, rest))) if domain.contains('.') => (domain, rest),
-        _ => (common, dialled),
+        _ => (common, server_name),
     };
-    DnsName::try_from(common).is_ok_and(|common| common.as_ref().eq_ignore_ascii_case(dialled))
+    DnsName::try_from(common).is_ok_and(|common| common.as_ref().eq_ignore_ascii_case(server_name))
 }

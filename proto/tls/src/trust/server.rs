@@ -8,17 +8,17 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{DigitallySignedStruct, Error, ExtendedKeyPurpose, SignatureScheme};
 
-use super::{Trust, names};
+use super::{TrustRoots, names};
 
 /// Checks what servers show.
 #[derive(Debug)]
-pub(crate) struct OfServers {
-    pub trust: Arc<Trust>,
+pub(crate) struct ServerVerifier {
+    pub trust: Arc<TrustRoots>,
     /// Whether the name that was dialled must be in the certificate.
-    pub checks_host_name: bool,
+    pub verify_hostname: bool,
 }
 
-impl ServerCertVerifier for OfServers {
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -28,13 +28,16 @@ impl ServerCertVerifier for OfServers {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let purpose = ExtendedKeyPurpose::ServerAuth;
-        if !self.trust.takes(end_entity, intermediates, now, &purpose)? {
+        if !self
+            .trust
+            .verify_java_compatible(end_entity, intermediates, now, &purpose)?
+        {
             let certificate = ParsedCertificate::try_from(end_entity)?;
-            let (roots, algorithms) = (&self.trust.authorities, self.trust.algorithms.all);
+            let (roots, algorithms) = (&self.trust.roots, self.trust.algorithms.all);
             verify_server_cert_signed_by_trust_anchor(&certificate, roots, intermediates, now, algorithms)?;
         }
-        if self.checks_host_name {
-            names::check(end_entity, server_name)?;
+        if self.verify_hostname {
+            names::check_hostname(end_entity, server_name)?;
         }
         Ok(ServerCertVerified::assertion())
     }

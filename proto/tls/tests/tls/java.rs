@@ -15,53 +15,55 @@ use rustls::sign::{Signer, SigningKey};
 use rustls::{SignatureAlgorithm, SignatureScheme};
 use tls::Tls;
 
-use crate::pki::{Authority, Desk, Issued, authority, end, inline, meet, settings, wanted};
-use crate::reasons::{connect, resuming, showing};
+use crate::pki::{
+    IssuedCertificate, TestCa, WorkDir, ca_params, cert_params, handshake, inline, open_endpoint, settings,
+};
+use crate::reasons::{client_presenting, connect, resuming_client};
 
 const RSA: &str = "rsa:2048";
 const EC: &str = "ec -pkeyopt ec_paramgen_curve:P-256";
 
 /// What an authority signs for the owner of a new key where nothing is said of extensions.
-fn version_1(by: &Issued, common_name: &str, key: &str) -> Issued {
+fn version_1(by: &IssuedCertificate, common_name: &str, key: &str) -> IssuedCertificate {
     signed_with("sha256", by, common_name, key)
 }
 
-fn signed_with(digest: &str, by: &Issued, common_name: &str, key: &str) -> Issued {
-    let desk = Desk::new();
-    desk.write("ca-cert", &by.certificate);
-    desk.write("ca-key", &by.key);
-    desk.run(&format!(
+fn signed_with(digest: &str, by: &IssuedCertificate, common_name: &str, key: &str) -> IssuedCertificate {
+    let dir = WorkDir::new();
+    dir.write("ca-cert", &by.certificate);
+    dir.write("ca-key", &by.key);
+    dir.run(&format!(
         "openssl req -new -newkey {key} -nodes -keyout key -out cert-file -subj /CN={common_name}"
     ));
-    let ask =
+    let args =
         format!("-{digest} -CA ca-cert -CAkey ca-key -in cert-file -out cert-signed -days 9 -set_serial 7");
-    if desk.run("openssl req -help").contains("-x509v1") {
+    if dir.run("openssl req -help").contains("-x509v1") {
         // Newer ones add extensions unless told otherwise.
-        desk.write("none", "[req]\ndistinguished_name=none\n[none]\n");
-        desk.run(&format!("openssl req -x509v1 -config none {ask}"));
+        dir.write("none", "[req]\ndistinguished_name=none\n[none]\n");
+        dir.run(&format!("openssl req -x509v1 -config none {args}"));
     } else {
-        desk.run(&format!("openssl x509 -req {ask}"));
+        dir.run(&format!("openssl x509 -req {args}"));
     }
     assert!(
-        desk.run("openssl x509 -in cert-signed -noout -text")
+        dir.run("openssl x509 -in cert-signed -noout -text")
             .contains("Version: 1 ")
     );
-    Issued {
-        certificate: std::fs::read_to_string(desk.path("cert-signed")).unwrap(),
-        key: std::fs::read_to_string(desk.path("key")).unwrap(),
+    IssuedCertificate {
+        certificate: std::fs::read_to_string(dir.path("cert-signed")).unwrap(),
+        key: std::fs::read_to_string(dir.path("key")).unwrap(),
     }
 }
 
 /// An authority in its own right, who also speaks for himself.
-fn as_authority(names: &[&str]) -> CertificateParams {
-    let mut params = wanted("somebody", names);
+fn ca_params_for(names: &[&str]) -> CertificateParams {
+    let mut params = cert_params("somebody", names);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params
 }
 
-fn speaking(version: TlsVersion, own: &Issued, trusted: &str) -> Arc<Tls> {
+fn open_with_version(version: TlsVersion, identity: &IssuedCertificate, trusted: &str) -> Arc<Tls> {
     Tls::open(&TlsSettings {
-        key_store: inline(own.both()),
+        key_store: inline(identity.key_and_certificate()),
         trust_store: inline(trusted),
         versions: vec![version],
         ..settings()
@@ -71,27 +73,27 @@ fn speaking(version: TlsVersion, own: &Issued, trusted: &str) -> Arc<Tls> {
 
 #[test]
 fn what_kafka_takes_is_taken_at_both_ends_in_each_version_of_tls() {
-    let (desk, shop) = (Desk::new(), Authority::new("shop"));
+    let (dir, shop) = (WorkDir::new(), TestCa::new("shop"));
     // Word by word as it was documented.
-    desk.run("openssl req -new -x509 -nodes -keyout ca-key -out ca-cert -days 9 -subj /CN=ca");
-    let read = |name: &str| std::fs::read_to_string(desk.path(name)).unwrap();
-    let documented = Issued {
-        certificate: read("ca-cert"),
-        key: read("ca-key"),
+    dir.run("openssl req -new -x509 -nodes -keyout ca-key -out ca-cert -days 9 -subj /CN=ca");
+    let parsed = |name: &str| std::fs::read_to_string(dir.path(name)).unwrap();
+    let documented = IssuedCertificate {
+        certificate: parsed("ca-cert"),
+        key: parsed("ca-key"),
     };
-    for (own, trusted) in [
+    for (identity, trusted) in [
         (version_1(&documented, "localhost", RSA), documented.certificate),
-        (version_1(&shop.own(), "localhost", EC), shop.pem()),
-        (shop.issue(&as_authority(&["localhost"])), shop.pem()),
+        (version_1(&shop.identity(), "localhost", EC), shop.pem()),
+        (shop.issue(&ca_params_for(&["localhost"])), shop.pem()),
     ] {
         for version in [TlsVersion::V1_2, TlsVersion::V1_3] {
-            let end = speaking(version, &own, &trusted);
-            let met = meet(&end, &end, "localhost");
-            assert!(met.is_connected(), "{met:?}");
+            let end = open_with_version(version, &identity, &trusted);
+            let handshake_result = handshake(&end, &end, "localhost");
+            assert!(handshake_result.is_connected(), "{handshake_result:?}");
         }
         // And trusted by itself alone.
-        let end = end(&own, &own.certificate);
-        assert!(meet(&end, &end, "localhost").is_connected());
+        let end = open_endpoint(&identity, &identity.certificate);
+        assert!(handshake(&end, &end, "localhost").is_connected());
     }
 }
 
@@ -113,102 +115,111 @@ fn der(pem: &str) -> CertificateDer<'static> {
     CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()
 }
 
-fn signing(issued: &Issued) -> Arc<dyn SigningKey> {
+fn signing(issued: &IssuedCertificate) -> Arc<dyn SigningKey> {
     let key = PrivateKeyDer::from_pem_slice(issued.key.as_bytes()).unwrap();
     ring::sign::any_supported_type(&key).unwrap()
 }
 
 #[test]
 fn an_old_client_signs_as_it_can_and_only_the_owner_of_the_key() {
-    let shop = Authority::new("shop");
-    let server = shop.issue(&wanted("server", &["localhost"]));
-    let server = speaking(TlsVersion::V1_2, &server, &shop.pem());
-    let (own, other) = (
-        version_1(&shop.own(), "alice", RSA),
-        version_1(&shop.own(), "mallory", RSA),
+    let shop = TestCa::new("shop");
+    let server = shop.issue(&cert_params("server", &["localhost"]));
+    let server = open_with_version(TlsVersion::V1_2, &server, &shop.pem());
+    let (identity, other) = (
+        version_1(&shop.identity(), "alice", RSA),
+        version_1(&shop.identity(), "mallory", RSA),
     );
-    let with_key_of = |owner: &Issued| {
+    let with_key_of = |owner: &IssuedCertificate| {
         let key = Arc::new(OldSignatures(signing(owner)));
-        connect(&showing(&shop, vec![der(&own.certificate)], key), &server)
+        connect(
+            &client_presenting(&shop, vec![der(&identity.certificate)], key),
+            &server,
+        )
     };
 
-    assert_eq!(with_key_of(&own), "connected");
+    assert_eq!(with_key_of(&identity), "connected");
     assert!(with_key_of(&other).contains("has a wrong signature"));
 }
 
 #[test]
 fn the_host_is_the_common_name_where_a_certificate_has_no_others() {
-    let shop = Authority::new("shop");
-    let own = version_1(&shop.own(), "broker-1.example", EC);
-    let server = end(&own, &shop.pem());
+    let shop = TestCa::new("shop");
+    let identity = version_1(&shop.identity(), "broker-1.example", EC);
+    let server = open_endpoint(&identity, &shop.pem());
     let unchecked = Tls::open(&TlsSettings {
-        key_store: inline(own.both()),
+        key_store: inline(identity.key_and_certificate()),
         trust_store: inline(shop.pem()),
         verify_hostname: false,
         ..settings()
     });
 
-    assert!(meet(&server, &server, "broker-1.example").is_connected());
-    assert!(meet(&unchecked.unwrap(), &server, "elsewhere").is_connected());
-    let why = meet(&server, &server, "elsewhere").by_client.unwrap_err();
+    assert!(handshake(&server, &server, "broker-1.example").is_connected());
+    assert!(handshake(&unchecked.unwrap(), &server, "elsewhere").is_connected());
+    let reason = handshake(&server, &server, "elsewhere").by_client.unwrap_err();
     assert!(
-        why.contains("is for no host (it has no subjectAltName), and not for elsewhere"),
-        "{why}"
+        reason.contains("is for no host (it has no subjectAltName), and not for elsewhere"),
+        "{reason}"
     );
 }
 
 /// A server that trusts `shop` and one who shows what it is told to.
-fn verdict(shop: &Authority, shown: &Issued) -> String {
-    let server = shop.issue(&wanted("server", &["localhost"]));
-    connect(&resuming(shop, shown), &end(&server, &shop.pem()))
+fn connect_with(shop: &TestCa, presented: &IssuedCertificate) -> String {
+    let server = shop.issue(&cert_params("server", &["localhost"]));
+    connect(
+        &resuming_client(shop, presented),
+        &open_endpoint(&server, &shop.pem()),
+    )
 }
 
 #[test]
 fn whoever_is_not_trusted_vouches_for_nobody() {
-    let (shop, other) = (Authority::new("shop"), Authority::new("shop"));
-    let stranger = "issued by none of the authorities";
-    assert!(verdict(&shop, &version_1(&other.own(), "alice", EC)).contains(stranger));
-    assert!(verdict(&shop, &other.issue(&as_authority(&[]))).contains(stranger));
-    let weak = signed_with("sha1", &shop.own(), "alice", EC);
-    assert!(verdict(&shop, &weak).contains("is signed in a way that is not taken, such as with SHA-1"));
+    let (shop, other) = (TestCa::new("shop"), TestCa::new("shop"));
+    let untrusted = "issued by none of the authorities";
+    assert!(connect_with(&shop, &version_1(&other.identity(), "alice", EC)).contains(untrusted));
+    assert!(connect_with(&shop, &other.issue(&ca_params_for(&[]))).contains(untrusted));
+    let weak = signed_with("sha1", &shop.identity(), "alice", EC);
+    assert!(connect_with(&shop, &weak).contains("is signed in a way that is not taken, such as with SHA-1"));
 
     // An end's certificate is no authority's, of whatever version it is.
     for alice in [
-        version_1(&shop.own(), "alice", EC),
-        shop.issue(&wanted("alice", &[])),
+        version_1(&shop.identity(), "alice", EC),
+        shop.issue(&cert_params("alice", &[])),
     ] {
         let mut forged = version_1(&alice, "admin", EC);
         forged.certificate += &alice.certificate;
-        assert!(verdict(&shop, &forged).contains(stranger));
+        assert!(connect_with(&shop, &forged).contains(untrusted));
         // Nor does it become one by being trusted itself.
-        let server = end(&shop.issue(&wanted("server", &["localhost"])), &alice.certificate);
-        assert!(connect(&resuming(&shop, &forged), &server).contains(stranger));
+        let server = open_endpoint(
+            &shop.issue(&cert_params("server", &["localhost"])),
+            &alice.certificate,
+        );
+        assert!(connect(&resuming_client(&shop, &forged), &server).contains(untrusted));
     }
 }
 
 /// As `openssl x509 -req -signkey` makes them.
 #[test]
 fn an_authority_may_itself_be_of_version_1() {
-    let shop = Authority::new("shop");
-    let old = version_1(&shop.own(), "shop", EC);
+    let shop = TestCa::new("shop");
+    let old = version_1(&shop.identity(), "shop", EC);
     let alice = version_1(&old, "alice", EC);
-    let server = shop.issue(&wanted("server", &["localhost"]));
+    let server = shop.issue(&cert_params("server", &["localhost"]));
 
-    let server = end(&server, &old.certificate);
+    let server = open_endpoint(&server, &old.certificate);
 
-    assert_eq!(connect(&resuming(&shop, &alice), &server), "connected");
+    assert_eq!(connect(&resuming_client(&shop, &alice), &server), "connected");
 }
 
 #[test]
 fn authorities_in_the_middle_vouch_within_their_limits() {
-    let shop = Authority::new("shop");
+    let shop = TestCa::new("shop");
     let below = |limits: fn(&mut CertificateParams)| {
-        let mut params = authority("middle");
+        let mut params = ca_params("middle");
         limits(&mut params);
         let middle = shop.issue(&params);
         let mut alice = version_1(&middle, "alice", EC);
         alice.certificate += &middle.certificate;
-        verdict(&shop, &alice)
+        connect_with(&shop, &alice)
     };
 
     assert_eq!(below(|_| ()), "connected");
@@ -216,8 +227,8 @@ fn authorities_in_the_middle_vouch_within_their_limits() {
         below(|middle| middle.is_ca = IsCa::Ca(BasicConstraints::Constrained(0))),
         "connected"
     );
-    let stranger = "issued by none of the authorities";
-    assert!(below(|middle| middle.key_usages = vec![KeyUsagePurpose::DigitalSignature]).contains(stranger));
+    let untrusted = "issued by none of the authorities";
+    assert!(below(|middle| middle.key_usages = vec![KeyUsagePurpose::DigitalSignature]).contains(untrusted));
     assert!(below(|middle| middle.not_after = date_time_ymd(2001, 2, 3)).contains("expired at 2001-02-03"));
     let names = |middle: &mut CertificateParams| {
         middle.name_constraints = Some(NameConstraints {
@@ -225,60 +236,70 @@ fn authorities_in_the_middle_vouch_within_their_limits() {
             excluded_subtrees: Vec::new(),
         });
     };
-    assert!(below(names).contains(stranger));
+    assert!(below(names).contains(untrusted));
 
     // One authority below another that allows none.
-    let mut params = authority("upper");
+    let mut params = ca_params("upper");
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    let upper = shop.below_with(params);
-    let lower = upper.below("lower");
-    let mut alice = version_1(&lower.own(), "alice", EC);
+    let upper = shop.intermediate_with(params);
+    let lower = upper.intermediate("lower");
+    let mut alice = version_1(&lower.identity(), "alice", EC);
     alice.certificate += &(lower.pem() + &upper.pem());
-    assert!(verdict(&shop, &alice).contains(stranger));
+    assert!(connect_with(&shop, &alice).contains(untrusted));
 }
 
 #[test]
 fn what_else_is_wrong_with_an_authority_that_speaks_for_itself_is_still_wrong() {
-    let shop = Authority::new("shop");
+    let shop = TestCa::new("shop");
     let with = |change: fn(&mut CertificateParams)| {
-        let mut params = as_authority(&[]);
+        let mut params = ca_params_for(&[]);
         change(&mut params);
-        verdict(&shop, &shop.issue(&params))
+        connect_with(&shop, &shop.issue(&params))
     };
 
     assert_eq!(with(|_| ()), "connected");
-    assert!(with(|own| own.not_after = date_time_ymd(2001, 2, 3)).contains("expired at 2001-02-03"));
-    assert!(with(|own| own.not_before = date_time_ymd(3001, 2, 3)).contains("valid only from 3001-02-03"));
-    let signs_certificates = with(|own| own.key_usages = vec![KeyUsagePurpose::KeyCertSign]);
+    assert!(
+        with(|identity| identity.not_after = date_time_ymd(2001, 2, 3)).contains("expired at 2001-02-03")
+    );
+    assert!(
+        with(|identity| identity.not_before = date_time_ymd(3001, 2, 3))
+            .contains("valid only from 3001-02-03")
+    );
+    let signs_certificates = with(|identity| identity.key_usages = vec![KeyUsagePurpose::KeyCertSign]);
     assert!(signs_certificates.contains("is for signing other certificates only"));
-    let serves = with(|own| own.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth]);
+    let serves = with(|identity| identity.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth]);
     assert!(serves.contains("is not for client authentication"));
-    let unknown = with(|own| {
+    let unknown = with(|identity| {
         let mut extension = CustomExtension::from_oid_content(&[1, 2, 3, 4], vec![5, 0]);
         extension.set_criticality(true);
-        own.custom_extensions = vec![extension];
+        identity.custom_extensions = vec![extension];
     });
     assert!(unknown.contains("has a critical extension that is not understood"));
 }
 
 #[test]
 fn nothing_that_was_signed_can_be_changed_nor_the_signature() {
-    let shop = Authority::new("shop");
-    let server = end(&shop.issue(&wanted("server", &["localhost"])), &shop.pem());
-    for own in [
-        version_1(&shop.own(), "alice", EC),
-        shop.issue(&as_authority(&[])),
+    let shop = TestCa::new("shop");
+    let server = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
+    for identity in [
+        version_1(&shop.identity(), "alice", EC),
+        shop.issue(&ca_params_for(&[])),
     ] {
-        let (good, key) = (der(&own.certificate), signing(&own));
-        let shown = |bytes: Vec<u8>| connect(&showing(&shop, vec![bytes.into()], key.clone()), &server);
-        assert_eq!(shown(good.to_vec()), "connected");
+        let (good, key) = (der(&identity.certificate), signing(&identity));
+        let presented = |bytes: Vec<u8>| {
+            connect(
+                &client_presenting(&shop, vec![bytes.into()], key.clone()),
+                &server,
+            )
+        };
+        assert_eq!(presented(good.to_vec()), "connected");
         // Between the two stands only in which way it was signed.
         let (signed, signature) = (0..good.len() - 90, good.len() - 60..good.len());
         for at in signed.chain(signature).step_by(11) {
             let mut bytes = good.to_vec();
             bytes[at] ^= 1;
-            assert_ne!(shown(bytes), "connected", "byte {at}");
+            assert_ne!(presented(bytes), "connected", "byte {at}");
         }
-        assert_ne!(shown([good.to_vec(), vec![0]].concat()), "connected");
+        assert_ne!(presented([good.to_vec(), vec![0]].concat()), "connected");
     }
 }

@@ -10,24 +10,24 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, ServerConnection};
 use tempfile::TempDir;
-use tls::{Peer, Tls, TlsError, reason};
+use tls::{Peer, Tls, TlsError, describe_error};
 
 /// Somebody who issues certificates.
-pub struct Authority(CertifiedIssuer<'static, KeyPair>);
+pub struct TestCa(CertifiedIssuer<'static, KeyPair>);
 
 /// A certificate with its key, as PEM.
-pub struct Issued {
+pub struct IssuedCertificate {
     pub certificate: String,
     pub key: String,
 }
 
-impl Issued {
-    pub fn both(&self) -> String {
+impl IssuedCertificate {
+    pub fn key_and_certificate(&self) -> String {
         format!("{}{}", self.key, self.certificate)
     }
 }
 
-pub fn wanted(subject: &str, names: &[&str]) -> CertificateParams {
+pub fn cert_params(subject: &str, names: &[&str]) -> CertificateParams {
     let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
     let (uris, hosts): (Vec<String>, Vec<String>) =
         names.into_iter().partition(|name| name.contains("millrace:"));
@@ -39,29 +39,29 @@ pub fn wanted(subject: &str, names: &[&str]) -> CertificateParams {
     params
 }
 
-pub fn authority(name: &str) -> CertificateParams {
-    let mut params = wanted(name, &[]);
+pub fn ca_params(name: &str) -> CertificateParams {
+    let mut params = cert_params(name, &[]);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params
 }
 
-impl Authority {
-    pub fn new(name: &str) -> Authority {
-        Authority(CertifiedIssuer::self_signed(authority(name), KeyPair::generate().unwrap()).unwrap())
+impl TestCa {
+    pub fn new(name: &str) -> TestCa {
+        TestCa(CertifiedIssuer::self_signed(ca_params(name), KeyPair::generate().unwrap()).unwrap())
     }
 
-    pub fn below(&self, name: &str) -> Authority {
-        self.below_with(authority(name))
+    pub fn intermediate(&self, name: &str) -> TestCa {
+        self.intermediate_with(ca_params(name))
     }
 
-    pub fn below_with(&self, params: CertificateParams) -> Authority {
+    pub fn intermediate_with(&self, params: CertificateParams) -> TestCa {
         let key = KeyPair::generate().unwrap();
-        Authority(CertifiedIssuer::signed_by(params, key, &self.0).unwrap())
+        TestCa(CertifiedIssuer::signed_by(params, key, &self.0).unwrap())
     }
 
     /// What it signs with.
-    pub fn own(&self) -> Issued {
-        Issued {
+    pub fn identity(&self) -> IssuedCertificate {
+        IssuedCertificate {
             certificate: self.pem(),
             key: self.0.key().serialize_pem(),
         }
@@ -71,19 +71,19 @@ impl Authority {
         self.0.pem()
     }
 
-    pub fn issue(&self, wanted: &CertificateParams) -> Issued {
+    pub fn issue(&self, params: &CertificateParams) -> IssuedCertificate {
         let key = KeyPair::generate().unwrap();
-        Issued {
-            certificate: wanted.signed_by(&key, &self.0).unwrap().pem(),
+        IssuedCertificate {
+            certificate: params.signed_by(&key, &self.0).unwrap().pem(),
             key: key.serialize_pem(),
         }
     }
 }
 
-pub fn self_signed(wanted: &CertificateParams) -> Issued {
+pub fn self_signed(params: &CertificateParams) -> IssuedCertificate {
     let key = KeyPair::generate().unwrap();
-    Issued {
-        certificate: wanted.self_signed(&key).unwrap().pem(),
+    IssuedCertificate {
+        certificate: params.self_signed(&key).unwrap().pem(),
         key: key.serialize_pem(),
     }
 }
@@ -118,16 +118,16 @@ pub fn file(path: &Path, store_type: StoreType, password: &str) -> Option<Store>
 }
 
 /// One end with a key of its own and an authority that it trusts.
-pub fn end(own: &Issued, trusted: &str) -> Arc<Tls> {
+pub fn open_endpoint(identity: &IssuedCertificate, trusted: &str) -> Arc<Tls> {
     Tls::open(&TlsSettings {
-        key_store: inline(own.both()),
+        key_store: inline(identity.key_and_certificate()),
         trust_store: inline(trusted),
         ..settings()
     })
     .unwrap()
 }
 
-pub fn refusal(settings: &TlsSettings) -> String {
+pub fn open_error(settings: &TlsSettings) -> String {
     let error: TlsError = Tls::open(settings).unwrap_err();
     let line = error.to_string();
     assert!(!line.contains('\n'), "{line}");
@@ -136,66 +136,66 @@ pub fn refusal(settings: &TlsSettings) -> String {
 
 /// What each end makes of the other: who it is, or why there is no connection.
 #[derive(Debug)]
-pub struct Met {
+pub struct HandshakeResult {
     pub by_client: Result<Peer, String>,
     pub by_server: Result<Peer, String>,
 }
 
-impl Met {
+impl HandshakeResult {
     pub fn is_connected(&self) -> bool {
         self.by_client.is_ok() && self.by_server.is_ok()
     }
 }
 
 /// Has two ends shake hands.
-pub fn meet(client: &Tls, server: &Tls, dialled: &str) -> Met {
-    let name = ServerName::try_from(dialled.to_owned()).unwrap();
+pub fn handshake(client: &Tls, server: &Tls, server_name: &str) -> HandshakeResult {
+    let name = ServerName::try_from(server_name.to_owned()).unwrap();
     let mut out = ClientConnection::new(client.client(), name).unwrap();
     let mut back = ServerConnection::new(server.server().unwrap()).unwrap();
     let (mut client_error, mut server_error) = (None, None);
     loop {
-        let mut moved = Vec::new();
+        let mut client_bytes = Vec::new();
         while out.wants_write() {
-            out.write_tls(&mut moved).unwrap();
+            out.write_tls(&mut client_bytes).unwrap();
         }
-        let mut answered = Vec::new();
-        feed(&moved, |bytes| back.read_tls(bytes), &mut server_error);
+        let mut server_bytes = Vec::new();
+        feed(&client_bytes, |bytes| back.read_tls(bytes), &mut server_error);
         server_error = server_error.or(back.process_new_packets().err());
         while back.wants_write() {
-            back.write_tls(&mut answered).unwrap();
+            back.write_tls(&mut server_bytes).unwrap();
         }
-        feed(&answered, |bytes| out.read_tls(bytes), &mut client_error);
+        feed(&server_bytes, |bytes| out.read_tls(bytes), &mut client_error);
         client_error = client_error.or(out.process_new_packets().err());
-        if moved.is_empty() && answered.is_empty() {
+        if client_bytes.is_empty() && server_bytes.is_empty() {
             break;
         }
     }
-    let judged = |error: Option<rustls::Error>, peer: Result<Peer, TlsError>| match error {
-        Some(error) => Err(reason(&io::Error::new(io::ErrorKind::InvalidData, error))),
+    let outcome = |error: Option<rustls::Error>, peer: Result<Peer, TlsError>| match error {
+        Some(error) => Err(describe_error(&io::Error::new(io::ErrorKind::InvalidData, error))),
         None => peer.map_err(|error| error.to_string()),
     };
-    Met {
-        by_client: judged(client_error, client.peer(out.peer_certificates())),
-        by_server: judged(server_error, server.peer(back.peer_certificates())),
+    HandshakeResult {
+        by_client: outcome(client_error, client.peer(out.peer_certificates())),
+        by_server: outcome(server_error, server.peer(back.peer_certificates())),
     }
 }
 
 fn feed(
     mut bytes: &[u8],
-    mut read: impl FnMut(&mut dyn io::Read) -> io::Result<usize>,
+    mut parsed: impl FnMut(&mut dyn io::Read) -> io::Result<usize>,
     error: &mut Option<rustls::Error>,
 ) {
     while !bytes.is_empty() && error.is_none() {
-        read(&mut bytes).unwrap();
+        parsed(&mut bytes).unwrap();
     }
 }
 
 /// A folder with files that the usual tools made.
-pub struct Desk(TempDir);
+pub struct WorkDir(TempDir);
 
-impl Desk {
-    pub fn new() -> Desk {
-        Desk(tempfile::tempdir().unwrap())
+impl WorkDir {
+    pub fn new() -> WorkDir {
+        WorkDir(tempfile::tempdir().unwrap())
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -212,8 +212,8 @@ impl Desk {
         let mut words = command.split_whitespace();
         let mut tool = Command::new(words.next().unwrap());
         let done = tool.args(words).current_dir(self.0.path()).output().unwrap();
-        let said = String::from_utf8_lossy(&done.stderr) + String::from_utf8_lossy(&done.stdout);
-        assert!(done.status.success(), "{command}: {said}");
-        said.into_owned()
+        let output = String::from_utf8_lossy(&done.stderr) + String::from_utf8_lossy(&done.stdout);
+        assert!(done.status.success(), "{command}: {output}");
+        output.into_owned()
     }
 }

@@ -9,26 +9,26 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConnection};
-use tls::{Tls, reason};
+use tls::{Tls, describe_error};
 
-use crate::pki::{Authority, Issued, end, inline, meet, settings, wanted};
+use crate::pki::{IssuedCertificate, TestCa, cert_params, handshake, inline, open_endpoint, settings};
 
 /// A client that takes up its sessions again where it can.
-pub fn resuming(authority: &Authority, shown: &Issued) -> Arc<ClientConfig> {
-    let chain = CertificateDer::pem_slice_iter(shown.certificate.as_bytes());
-    let key = PrivateKeyDer::from_pem_slice(shown.key.as_bytes()).unwrap();
+pub fn resuming_client(ca: &TestCa, presented: &IssuedCertificate) -> Arc<ClientConfig> {
+    let chain = CertificateDer::pem_slice_iter(presented.certificate.as_bytes());
+    let key = PrivateKeyDer::from_pem_slice(presented.key.as_bytes()).unwrap();
     let key = ring::sign::any_supported_type(&key).unwrap();
-    showing(authority, chain.map(Result::unwrap).collect(), key)
+    client_presenting(ca, chain.map(Result::unwrap).collect(), key)
 }
 
 /// A client that shows whatever it likes.
-pub fn showing(
-    authority: &Authority,
+pub fn client_presenting(
+    ca: &TestCa,
     chain: Vec<CertificateDer<'static>>,
     key: Arc<dyn SigningKey>,
 ) -> Arc<ClientConfig> {
     let mut roots = RootCertStore::empty();
-    let root = CertificateDer::from_pem_slice(authority.pem().as_bytes()).unwrap();
+    let root = CertificateDer::from_pem_slice(ca.pem().as_bytes()).unwrap();
     roots.add(root).unwrap();
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
@@ -48,7 +48,7 @@ pub fn connect(client: &Arc<ClientConfig>, server: &Tls) -> String {
         client.write_tls(&mut bytes).unwrap();
         server.read_tls(&mut bytes.as_slice()).unwrap();
         if let Err(error) = server.process_new_packets() {
-            return reason(&io::Error::new(io::ErrorKind::InvalidData, error));
+            return describe_error(&io::Error::new(io::ErrorKind::InvalidData, error));
         }
         let mut bytes = Vec::new();
         server.write_tls(&mut bytes).unwrap();
@@ -60,67 +60,72 @@ pub fn connect(client: &Arc<ClientConfig>, server: &Tls) -> String {
 
 #[test]
 fn a_stranger_is_named_on_both_sides() {
-    let (shop, other) = (Authority::new("shop"), Authority::new("other"));
-    let server = end(&shop.issue(&wanted("server", &["localhost"])), &shop.pem());
-    let stranger = end(&other.issue(&wanted("stranger", &[])), &shop.pem());
+    let (shop, other) = (TestCa::new("shop"), TestCa::new("other"));
+    let server = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
+    let untrusted = open_endpoint(&other.issue(&cert_params("stranger", &[])), &shop.pem());
 
-    let met = meet(&stranger, &server, "localhost");
+    let handshake_result = handshake(&untrusted, &server, "localhost");
 
-    let why = "the certificate of the other end was issued by none of the authorities that are trusted here \
+    let reason = "the certificate of the other end was issued by none of the authorities that are trusted here \
                (ssl.truststore.location)";
-    assert_eq!(met.by_server, Err(why.to_owned()));
-    let why = "the other end refused this end's certificate: who issued it is not trusted there";
-    assert_eq!(met.by_client, Err(why.to_owned()));
+    assert_eq!(handshake_result.by_server, Err(reason.to_owned()));
+    let reason = "the other end refused this end's certificate: who issued it is not trusted there";
+    assert_eq!(handshake_result.by_client, Err(reason.to_owned()));
 }
 
 #[test]
 fn a_wrong_host_is_named_with_those_that_would_be_right() {
-    let shop = Authority::new("shop");
-    let server = end(
-        &shop.issue(&wanted("server", &["a.example", "10.0.0.1"])),
+    let shop = TestCa::new("shop");
+    let server = open_endpoint(
+        &shop.issue(&cert_params("server", &["a.example", "10.0.0.1"])),
         &shop.pem(),
     );
 
-    let met = meet(&server, &server, "b.example");
+    let handshake_result = handshake(&server, &server, "b.example");
 
-    let why = "the certificate of the other end is for a.example, 10.0.0.1, and not for b.example, which was dialled";
-    assert_eq!(met.by_client, Err(why.to_owned()));
+    let reason = "the certificate of the other end is for a.example, 10.0.0.1, and not for b.example, which was dialled";
+    assert_eq!(handshake_result.by_client, Err(reason.to_owned()));
 }
 
 #[test]
 fn a_client_without_a_certificate_is_told_to_get_one() {
-    let shop = Authority::new("shop");
-    let server = shop.issue(&wanted("server", &["localhost"]));
+    let shop = TestCa::new("shop");
+    let server = shop.issue(&cert_params("server", &["localhost"]));
     let client = Tls::open(&TlsSettings {
         trust_store: inline(shop.pem()),
         ..settings()
     })
     .unwrap();
 
-    let met = meet(&client, &end(&server, &shop.pem()), "localhost");
+    let handshake_result = handshake(&client, &open_endpoint(&server, &shop.pem()), "localhost");
     assert_eq!(
-        met.by_server,
+        handshake_result.by_server,
         Err("the other end showed no certificate, and ssl.client.auth demands one".to_owned())
     );
-    assert!(met.by_client.unwrap_err().contains("demands a certificate"));
+    assert!(
+        handshake_result
+            .by_client
+            .unwrap_err()
+            .contains("demands a certificate")
+    );
 
-    let asking = Tls::open(&TlsSettings {
-        key_store: inline(server.both()),
+    let requesting = Tls::open(&TlsSettings {
+        key_store: inline(server.key_and_certificate()),
         trust_store: inline(shop.pem()),
         client_auth: ClientAuth::Requested,
         ..settings()
     });
-    let met = meet(&client, &asking.unwrap(), "localhost");
-    assert_eq!(met.by_server, Ok(tls::Peer::anonymous()));
+    let handshake_result = handshake(&client, &requesting.unwrap(), "localhost");
+    assert_eq!(handshake_result.by_server, Ok(tls::Peer::anonymous()));
 }
 
 #[test]
 fn ends_that_speak_different_versions_or_suites_say_so() {
-    let shop = Authority::new("shop");
-    let own = shop.issue(&wanted("server", &["localhost"]));
-    let speaking = |versions: &[TlsVersion], suites: &[&str]| {
+    let shop = TestCa::new("shop");
+    let identity = shop.issue(&cert_params("server", &["localhost"]));
+    let with_version = |versions: &[TlsVersion], suites: &[&str]| {
         Tls::open(&TlsSettings {
-            key_store: inline(own.both()),
+            key_store: inline(identity.key_and_certificate()),
             trust_store: inline(shop.pem()),
             versions: versions.to_vec(),
             cipher_suites: suites.iter().map(|suite| (*suite).to_owned()).collect(),
@@ -128,39 +133,65 @@ fn ends_that_speak_different_versions_or_suites_say_so() {
         })
         .unwrap()
     };
-    let old = speaking(&[TlsVersion::V1_2], &[]);
-    let new = speaking(&[TlsVersion::V1_3], &[]);
-    assert!(meet(&old, &old, "localhost").is_connected());
-    for met in [meet(&old, &new, "localhost"), meet(&new, &old, "localhost")] {
-        assert!(met.by_client.unwrap_err().contains("ssl.enabled.protocols"));
-        assert!(met.by_server.unwrap_err().contains("ssl.enabled.protocols"));
+    let old = with_version(&[TlsVersion::V1_2], &[]);
+    let new = with_version(&[TlsVersion::V1_3], &[]);
+    assert!(handshake(&old, &old, "localhost").is_connected());
+    for handshake_result in [
+        handshake(&old, &new, "localhost"),
+        handshake(&new, &old, "localhost"),
+    ] {
+        assert!(
+            handshake_result
+                .by_client
+                .unwrap_err()
+                .contains("ssl.enabled.protocols")
+        );
+        assert!(
+            handshake_result
+                .by_server
+                .unwrap_err()
+                .contains("ssl.enabled.protocols")
+        );
     }
 
-    let one = speaking(
+    let one = with_version(
         &[TlsVersion::V1_3],
         &["TLS_AES_256_GCM_SHA384", "TLS_RSA_WITH_AES_128_CBC_SHA"],
     );
-    let other = speaking(&[TlsVersion::V1_3], &["TLS_AES_128_GCM_SHA256"]);
-    let met = meet(&one, &other, "localhost");
-    assert!(met.by_server.unwrap_err().contains("ssl.cipher.suites"));
-    assert!(met.by_client.unwrap_err().contains("ssl.cipher.suites"));
+    let other = with_version(&[TlsVersion::V1_3], &["TLS_AES_128_GCM_SHA256"]);
+    let handshake_result = handshake(&one, &other, "localhost");
+    assert!(
+        handshake_result
+            .by_server
+            .unwrap_err()
+            .contains("ssl.cipher.suites")
+    );
+    assert!(
+        handshake_result
+            .by_client
+            .unwrap_err()
+            .contains("ssl.cipher.suites")
+    );
 }
 
 #[test]
 fn plain_text_is_called_plain_text() {
-    let shop = Authority::new("shop");
-    let tls = end(&shop.issue(&wanted("server", &["localhost"])), &shop.pem());
+    let shop = TestCa::new("shop");
+    let tls = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     let plain = "the other end speaks plain text, not TLS; its security.protocol should be SSL";
     // A request of Kafka's protocol, and one of a browser.
-    for spoken in [
+    for negotiated in [
         &b"\x00\x00\x00\x1a\x00\x12\x00\x04\x00\x00\x00\x01\x00\x04"[..],
         b"GET / HTTP/1.1\r\n\r\n",
     ] {
         let mut server = ServerConnection::new(tls.server().unwrap()).unwrap();
-        server.read_tls(&mut &*spoken).unwrap();
+        server.read_tls(&mut &*negotiated).unwrap();
         let error = server.process_new_packets().unwrap_err();
-        assert_eq!(reason(&io::Error::new(io::ErrorKind::InvalidData, error)), plain);
+        assert_eq!(
+            describe_error(&io::Error::new(io::ErrorKind::InvalidData, error)),
+            plain
+        );
     }
-    let closed = reason(&io::Error::new(io::ErrorKind::UnexpectedEof, "tls handshake eof"));
+    let closed = describe_error(&io::Error::new(io::ErrorKind::UnexpectedEof, "tls handshake eof"));
     assert!(closed.contains("may speak plain text"));
 }

@@ -5,32 +5,42 @@ use metadata::principal::Principal;
 use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, date_time_ymd};
 use tls::Tls;
 
-use crate::pki::{Authority, Issued, authority, end, inline, meet, self_signed, settings, wanted};
-use crate::reasons::{connect, resuming};
+use crate::pki::{
+    IssuedCertificate, TestCa, ca_params, cert_params, handshake, inline, open_endpoint, self_signed,
+    settings,
+};
+use crate::reasons::{connect, resuming_client};
 
 #[test]
 fn each_end_learns_who_the_other_is() {
-    let shop = Authority::new("shop");
-    let broker = shop.issue(&wanted("broker-1", &["localhost", "::1", "millrace:broker:1"]));
-    let alice = shop.issue(&wanted("alice", &[]));
+    let shop = TestCa::new("shop");
+    let broker = shop.issue(&cert_params(
+        "broker-1",
+        &["localhost", "::1", "millrace:broker:1"],
+    ));
+    let alice = shop.issue(&cert_params("alice", &[]));
 
-    let met = meet(&end(&alice, &shop.pem()), &end(&broker, &shop.pem()), "::1");
+    let handshake_result = handshake(
+        &open_endpoint(&alice, &shop.pem()),
+        &open_endpoint(&broker, &shop.pem()),
+        "::1",
+    );
 
-    let broker = met.by_client.unwrap();
+    let broker = handshake_result.by_client.unwrap();
     assert_eq!(broker.principal, Principal::user("CN=broker-1"));
     assert_eq!(broker.node, Some((Role::Broker, NodeId(1))));
-    let alice = met.by_server.unwrap();
+    let alice = handshake_result.by_server.unwrap();
     assert_eq!(alice.principal, Principal::user("CN=alice"));
     assert_eq!(alice.node, None);
 }
 
 #[test]
 fn a_certificate_that_names_a_node_wrongly_or_two_is_refused() {
-    let shop = Authority::new("shop");
-    let server = end(&shop.issue(&wanted("server", &["localhost"])), &shop.pem());
+    let shop = TestCa::new("shop");
+    let server = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     let of = |names: &[&str]| {
-        let client = end(&shop.issue(&wanted("node", names)), &shop.pem());
-        meet(&client, &server, "localhost")
+        let client = open_endpoint(&shop.issue(&cert_params("node", names)), &shop.pem());
+        handshake(&client, &server, "localhost")
             .by_server
             .map(|peer| peer.node)
     };
@@ -49,14 +59,14 @@ fn a_certificate_that_names_a_node_wrongly_or_two_is_refused() {
 /// `openssl req -x509` makes it an authority, and Java takes it nevertheless.
 #[test]
 fn a_certificate_in_the_trust_store_is_trusted_itself() {
-    for wanted in [wanted("me", &["localhost"]), {
-        let mut params = authority("me");
-        params.subject_alt_names = wanted("me", &["localhost"]).subject_alt_names;
+    for wanted in [cert_params("me", &["localhost"]), {
+        let mut params = ca_params("me");
+        params.subject_alt_names = cert_params("me", &["localhost"]).subject_alt_names;
         params
     }] {
         let me = self_signed(&wanted);
-        let end = end(&me, &me.certificate);
-        assert!(meet(&end, &end, "localhost").is_connected());
+        let end = open_endpoint(&me, &me.certificate);
+        assert!(handshake(&end, &end, "localhost").is_connected());
     }
 }
 
@@ -64,25 +74,26 @@ fn a_certificate_in_the_trust_store_is_trusted_itself() {
 #[test]
 fn who_is_trusted_himself_may_not_issue_certificates() {
     let key = rcgen::KeyPair::generate().unwrap();
-    let params = wanted("alice", &[]);
+    let params = cert_params("alice", &[]);
     let alice = params.self_signed(&key).unwrap().pem();
     let issuer = rcgen::Issuer::new(params, key);
     let forged_key = rcgen::KeyPair::generate().unwrap();
-    let forged = Issued {
-        certificate: wanted("admin", &["localhost"])
+    let forged = IssuedCertificate {
+        certificate: cert_params("admin", &["localhost"])
             .signed_by(&forged_key, &issuer)
             .unwrap()
             .pem(),
         key: forged_key.serialize_pem(),
     };
-    let shop = Authority::new("shop");
-    let server = shop.issue(&wanted("server", &["localhost"]));
-    let server = end(&server, &alice);
+    let shop = TestCa::new("shop");
+    let server = shop.issue(&cert_params("server", &["localhost"]));
+    let server = open_endpoint(&server, &alice);
 
-    let met = meet(&end(&forged, &shop.pem()), &server, "localhost");
+    let handshake_result = handshake(&open_endpoint(&forged, &shop.pem()), &server, "localhost");
 
     assert!(
-        met.by_server
+        handshake_result
+            .by_server
             .unwrap_err()
             .contains("issued by none of the authorities")
     );
@@ -90,13 +101,13 @@ fn who_is_trusted_himself_may_not_issue_certificates() {
 
 #[test]
 fn a_chain_may_end_at_an_authority_in_the_middle() {
-    let root = Authority::new("root");
-    let middle = root.below("middle");
-    let mut server = middle.issue(&wanted("server", &["localhost"]));
+    let root = TestCa::new("root");
+    let middle = root.intermediate("middle");
+    let mut server = middle.issue(&cert_params("server", &["localhost"]));
     assert!(
-        meet(
-            &end(&server, &middle.pem()),
-            &end(&server, &middle.pem()),
+        handshake(
+            &open_endpoint(&server, &middle.pem()),
+            &open_endpoint(&server, &middle.pem()),
             "localhost"
         )
         .is_connected()
@@ -105,28 +116,28 @@ fn a_chain_may_end_at_an_authority_in_the_middle() {
     // And to the root with the authority in the middle shown.
     server.certificate += &middle.pem();
     assert!(
-        meet(
-            &end(&server, &root.pem()),
-            &end(&server, &root.pem()),
+        handshake(
+            &open_endpoint(&server, &root.pem()),
+            &open_endpoint(&server, &root.pem()),
             "localhost"
         )
         .is_connected()
     );
 }
 
-fn client(trusted: &str, checks_host_name: bool) -> std::sync::Arc<Tls> {
+fn client(trusted: &str, verify_hostname: bool) -> std::sync::Arc<Tls> {
     Tls::open(&TlsSettings {
         trust_store: inline(trusted),
-        verify_hostname: checks_host_name,
+        verify_hostname,
         ..settings()
     })
     .unwrap()
 }
 
-fn open_to_all(own: &Issued) -> std::sync::Arc<Tls> {
+fn server_without_client_auth(identity: &IssuedCertificate) -> std::sync::Arc<Tls> {
     Tls::open(&TlsSettings {
-        key_store: inline(own.both()),
-        trust_store: inline(own.certificate.clone()),
+        key_store: inline(identity.key_and_certificate()),
+        trust_store: inline(identity.certificate.clone()),
         client_auth: ClientAuth::None,
         ..settings()
     })
@@ -135,26 +146,29 @@ fn open_to_all(own: &Issued) -> std::sync::Arc<Tls> {
 
 #[test]
 fn the_name_that_is_dialled_must_be_in_the_certificate_unless_nobody_asks() {
-    let shop = Authority::new("shop");
-    let server = open_to_all(&shop.issue(&wanted("broker-1", &["a.example", "*.b.example", "10.0.0.1"])));
-    let is_taken = |name: &str| meet(&client(&shop.pem(), true), &server, name).is_connected();
+    let shop = TestCa::new("shop");
+    let server = server_without_client_auth(&shop.issue(&cert_params(
+        "broker-1",
+        &["a.example", "*.b.example", "10.0.0.1"],
+    )));
+    let is_accepted = |name: &str| handshake(&client(&shop.pem(), true), &server, name).is_connected();
 
-    assert!(is_taken("A.example") && is_taken("x.b.example") && is_taken("10.0.0.1"));
-    assert!(!is_taken("b.example") && !is_taken("x.y.b.example") && !is_taken("10.0.0.2"));
+    assert!(is_accepted("A.example") && is_accepted("x.b.example") && is_accepted("10.0.0.1"));
+    assert!(!is_accepted("b.example") && !is_accepted("x.y.b.example") && !is_accepted("10.0.0.2"));
     // The common name counts only where no name of a host is given.
-    assert!(!is_taken("broker-1"));
+    assert!(!is_accepted("broker-1"));
 
-    assert!(meet(&client(&shop.pem(), false), &server, "elsewhere.example").is_connected());
-    let other = Authority::new("other");
-    assert!(!meet(&client(&other.pem(), false), &server, "a.example").is_connected());
+    assert!(handshake(&client(&shop.pem(), false), &server, "elsewhere.example").is_connected());
+    let other = TestCa::new("other");
+    assert!(!handshake(&client(&other.pem(), false), &server, "a.example").is_connected());
 }
 
 #[test]
 fn the_common_name_stands_in_for_missing_names_but_never_for_an_address() {
-    let shop = Authority::new("shop");
-    let of = |common: &str, dialled: &str| {
-        let server = open_to_all(&shop.issue(&wanted(common, &[])));
-        meet(&client(&shop.pem(), true), &server, dialled).is_connected()
+    let shop = TestCa::new("shop");
+    let of = |common: &str, server_name: &str| {
+        let server = server_without_client_auth(&shop.issue(&cert_params(common, &[])));
+        handshake(&client(&shop.pem(), true), &server, server_name).is_connected()
     };
 
     assert!(of("broker-1.example", "Broker-1.Example"));
@@ -168,50 +182,53 @@ fn the_common_name_stands_in_for_missing_names_but_never_for_an_address() {
 
 #[test]
 fn what_is_not_valid_now_or_meant_for_another_purpose_is_refused_even_if_it_is_in_the_trust_store() {
-    let shop = Authority::new("shop");
-    let server = end(&shop.issue(&wanted("server", &["localhost"])), &shop.pem());
+    let shop = TestCa::new("shop");
+    let server = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     // An end refuses to start with such a certificate of its own, so the handshake is played by hand.
-    let refused = |params: &CertificateParams| {
-        let shown = shop.issue(params);
-        connect(&resuming(&shop, &shown), &server)
+    let invalid = |params: &CertificateParams| {
+        let presented = shop.issue(params);
+        connect(&resuming_client(&shop, &presented), &server)
     };
-    let mut past = wanted("past", &[]);
+    let mut past = cert_params("past", &[]);
     past.not_after = date_time_ymd(2001, 2, 3);
-    let mut future = wanted("future", &[]);
+    let mut future = cert_params("future", &[]);
     future.not_before = date_time_ymd(3001, 2, 3);
-    let mut servers_only = wanted("a server", &[]);
+    let mut servers_only = cert_params("a server", &[]);
     servers_only.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
 
     assert_eq!(
-        refused(&past),
+        invalid(&past),
         "the certificate of the other end expired at 2001-02-03 00:00 UTC"
     );
     assert_eq!(
-        refused(&future),
+        invalid(&future),
         "the certificate of the other end is valid only from 3001-02-03 00:00 UTC"
     );
-    assert!(refused(&servers_only).contains("is not for client authentication"));
+    assert!(invalid(&servers_only).contains("is not for client authentication"));
 }
 
 #[test]
 fn rules_make_the_name_of_a_user_and_who_fits_none_is_nobody() {
-    let shop = Authority::new("shop");
-    let mut params = wanted("Alice", &[]);
+    let shop = TestCa::new("shop");
+    let mut params = cert_params("Alice", &[]);
     params
         .distinguished_name
         .push(DnType::OrganizationalUnitName, "tills");
-    let alice = end(&shop.issue(&params), &shop.pem());
-    let nobody = end(&shop.issue(&wanted("Mallory", &[])), &shop.pem());
+    let alice = open_endpoint(&shop.issue(&params), &shop.pem());
+    let anonymous = open_endpoint(&shop.issue(&cert_params("Mallory", &[])), &shop.pem());
     let server = Tls::open(&TlsSettings {
-        key_store: inline(shop.issue(&wanted("server", &["localhost"])).both()),
+        key_store: inline(
+            shop.issue(&cert_params("server", &["localhost"]))
+                .key_and_certificate(),
+        ),
         trust_store: inline(shop.pem()),
         principal_mapping_rules: "RULE:^OU=(.*?),CN=(.*?)$/$2@$1/L".to_owned(),
         ..settings()
     })
     .unwrap();
 
-    let known = meet(&alice, &server, "localhost").by_server.unwrap();
+    let known = handshake(&alice, &server, "localhost").by_server.unwrap();
     assert_eq!(known.principal, Principal::user("alice@tills"));
-    let unknown = meet(&nobody, &server, "localhost").by_server.unwrap_err();
+    let unknown = handshake(&anonymous, &server, "localhost").by_server.unwrap_err();
     assert!(unknown.starts_with("ssl.principal.mapping.rules: no rule fits the certificate of CN=Mallory"));
 }
