@@ -19,8 +19,8 @@ impl Initial {
             let (mechanism, iterations) = (user.mechanism, user.iterations);
             let credential = match &user.secret {
                 InitialSecret::Password { password, salt } => {
-                    let salt = salt.clone().unwrap_or_else(|| sasl::salt(entropy));
-                    sasl::credential(password.reveal(), &salt, iterations, mechanism)
+                    let salt = salt.clone().unwrap_or_else(|| sasl::generate_salt(entropy));
+                    sasl::derive_credential(password.reveal(), &salt, iterations, mechanism)
                 }
                 InitialSecret::Salted {
                     salted_password,

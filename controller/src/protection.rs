@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use metadata::config::{ClientAuth, ControllerListener, ControllerSettings, TlsSettings};
 use net::Nodes;
-use sasl::{Fetch, Server};
+use sasl::{FetchFn, SaslServer};
 use tls::{Tls, TlsError};
 
 use crate::users::Users;
@@ -29,7 +29,7 @@ impl Protection {
     pub fn open(
         settings: &ControllerSettings,
         users: &Arc<Users>,
-        fetch: &Fetch,
+        fetch: &FetchFn,
     ) -> Result<Protection, String> {
         let mut opened = Opened::default();
         let mut listeners = Vec::new();
@@ -60,7 +60,7 @@ impl Protection {
     }
 }
 
-fn with_login(nodes: Nodes, settings: &ControllerSettings, fetch: &Fetch) -> Nodes {
+fn with_login(nodes: Nodes, settings: &ControllerSettings, fetch: &FetchFn) -> Nodes {
     match &settings.controller_sasl {
         Some(login) => nodes.with_login(login, fetch),
         None => nodes,
@@ -77,7 +77,7 @@ impl Opened {
         listener: &ControllerListener,
         settings: &ControllerSettings,
         users: &Arc<Users>,
-        fetch: &Fetch,
+        fetch: &FetchFn,
     ) -> Result<Option<Nodes>, String> {
         let asked = listener
             .tls
@@ -89,7 +89,7 @@ impl Opened {
             return Ok(tls.map(|tls| Nodes::new(Some(tls), &settings.super_users)));
         };
         let tls = self.tls(listener.tls.as_ref(), asked)?;
-        let server = Server::open(sasl, users.clone(), fetch).map_err(|error| error.to_string())?;
+        let server = SaslServer::open(sasl, users.clone(), fetch).map_err(|error| error.to_string())?;
         let nodes = with_login(Nodes::new(tls, &settings.super_users), settings, fetch);
         Ok(Some(nodes.with_server(server)))
     }

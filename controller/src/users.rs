@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use host::Entropy;
 use metadata::access::{ITERATIONS_MIN, ScramCredential, ScramMechanism};
 use metadata::config::{ControllerSettings, SaslClientSettings, SaslCredentials, SaslMechanism};
-use sasl::Credentials;
+use sasl::CredentialProvider;
 
 use crate::initial::Initial;
 use crate::published::Published;
@@ -67,17 +67,17 @@ impl Own {
         else {
             return None;
         };
-        let salt = sasl::salt(entropy);
+        let salt = sasl::generate_salt(entropy);
         Some(Own {
             user: user.clone(),
             mechanism,
-            credential: sasl::credential(password.reveal(), &salt, ITERATIONS_MIN, mechanism),
+            credential: sasl::derive_credential(password.reveal(), &salt, ITERATIONS_MIN, mechanism),
             counts: AtomicBool::new(true),
         })
     }
 }
 
-impl Credentials for Users {
+impl CredentialProvider for Users {
     fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         let kept = self.kept(user, mechanism);
         let own = self.own.as_ref();
@@ -101,7 +101,7 @@ mod tests {
     const MECHANISM: ScramMechanism = ScramMechanism::Sha256;
 
     fn credential(password: &str) -> ScramCredential {
-        sasl::credential(password, b"salt", ITERATIONS_MIN, MECHANISM)
+        sasl::derive_credential(password, b"salt", ITERATIONS_MIN, MECHANISM)
     }
 
     /// A controller that logs in as `node`, and begins a cluster with alice.

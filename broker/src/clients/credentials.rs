@@ -5,14 +5,14 @@
 use std::sync::Arc;
 
 use metadata::access::{ScramCredential, ScramMechanism};
-use sasl::{Credentials, Fetch, SaslError, Server};
+use sasl::{CredentialProvider, FetchFn, SaslError, SaslServer};
 
 use super::desk::Desk;
 use crate::node::Node;
 
 struct OfTheCluster(Arc<Node>);
 
-impl Credentials for OfTheCluster {
+impl CredentialProvider for OfTheCluster {
     fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         let published = self.0.published.load();
         published.image.security.scram.get(user, mechanism).cloned()
@@ -23,13 +23,13 @@ impl Credentials for OfTheCluster {
 ///
 /// # Errors
 /// What is wrong with the settings of one.
-pub fn desks(node: &Arc<Node>, fetch: &Fetch) -> Result<Vec<Option<Arc<Desk>>>, SaslError> {
+pub fn desks(node: &Arc<Node>, fetch: &FetchFn) -> Result<Vec<Option<Arc<Desk>>>, SaslError> {
     let listeners = node.settings.listeners.iter().map(|listener| {
         let Some(settings) = &listener.sasl else {
             return Ok(None);
         };
         let credentials = Arc::new(OfTheCluster(Arc::clone(node)));
-        let server = Server::open(settings, credentials, fetch)?;
+        let server = SaslServer::open(settings, credentials, fetch)?;
         Ok(Some(Desk::new(&listener.bind.name, server, &node.metrics)))
     });
     listeners.collect()

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use net::Lobby;
-use sasl::Server;
+use sasl::SaslServer;
 use tokio::sync::Semaphore;
 
 use super::farewell::{Farewell, Why};
@@ -33,7 +33,7 @@ const LATE_MAX: usize = 1024;
 /// Where clients log in.
 pub struct Desk {
     listener: Arc<str>,
-    server: Arc<Server>,
+    server: Arc<SaslServer>,
     logins: Logins,
     /// How many more may wait for their refusal.
     late: Semaphore,
@@ -60,7 +60,7 @@ pub struct Arrival {
 
 impl Desk {
     /// That of a listener; each has one.
-    pub fn new(listener: &str, server: Arc<Server>, metrics: &Arc<BrokerMetrics>) -> Arc<Desk> {
+    pub fn new(listener: &str, server: Arc<SaslServer>, metrics: &Arc<BrokerMetrics>) -> Arc<Desk> {
         Arc::new(Desk {
             listener: listener.into(),
             server,

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use ids::Moment;
 use metadata::config::SaslMechanism;
 use metadata::principal::Principal;
-use sasl::{Exchange, LoggedIn, Refusal, Server};
+use sasl::{AuthenticatedUser, Refusal, SaslServer, ServerExchange};
 use tls::Peer;
 use wire::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
@@ -63,9 +63,9 @@ enum Said {
 
 /// A login as far as it is.
 pub struct Talk<'a> {
-    server: &'a Arc<Server>,
+    server: &'a Arc<SaslServer>,
     login: Login,
-    exchange: Option<Exchange>,
+    exchange: Option<ServerExchange>,
     /// The mechanism and the user of a connection that is in already.
     before: Option<(&'a Standing, Arc<Peer>)>,
     began: Moment,
@@ -73,7 +73,7 @@ pub struct Talk<'a> {
 
 impl<'a> Talk<'a> {
     /// One with somebody who may be in already.
-    pub fn new(server: &'a Arc<Server>, client: &'a Client, now: Moment) -> Talk<'a> {
+    pub fn new(server: &'a Arc<SaslServer>, client: &'a Client, now: Moment) -> Talk<'a> {
         let standing = client.session.standing();
         Talk {
             server,
@@ -204,8 +204,8 @@ impl<'a> Talk<'a> {
             (Step::TellVersions, Some(header), _) => Ok((self.versions(guest, &header, body)?, None)),
             (Step::Begin(mechanism), Some(header), _) => {
                 self.exchange = match self.before {
-                    None => self.server.begin(mechanism.name()),
-                    Some(_) => self.server.begin_again(mechanism.name()),
+                    None => self.server.start(mechanism.name()),
+                    Some(_) => self.server.start_reauthentication(mechanism.name()),
                 };
                 let welcome = self.mechanisms(&header, ErrorCode::NONE);
                 Ok((sent(welcome)?, None))
@@ -280,9 +280,15 @@ impl<'a> Talk<'a> {
         let exchange = self.exchange.as_mut();
         let exchange = exchange.expect("a token is judged by the mechanism that was welcomed");
         let (mechanism, clock) = (exchange.mechanism(), &guest.node.clock);
-        match exchange.answer(token, clock.wall()) {
-            sasl::Answer::GoOn(challenge) => Ok((reply(header, challenge, None)?, None)),
-            sasl::Answer::LoggedIn(last, LoggedIn { principal, ends }) => {
+        match exchange.evaluate_response(token, clock.wall()) {
+            sasl::SaslStep::Challenge(challenge) => Ok((reply(header, challenge, None)?, None)),
+            sasl::SaslStep::Authenticated(
+                last,
+                AuthenticatedUser {
+                    principal,
+                    expires_at: ends,
+                },
+            ) => {
                 self.expect_same(header, &principal)?;
                 let token = ends.map(|ends| until(ends.0, clock.wall().0));
                 let configured = self.server.settings().session_lifetimes.get(&mechanism);
@@ -299,9 +305,9 @@ impl<'a> Talk<'a> {
                 let session = Session::logged_in(peer, standing);
                 Ok((reply(header, last, lasts)?, Some(session)))
             }
-            sasl::Answer::Refused(refusal) => {
+            sasl::SaslStep::Rejected(refusal) => {
                 let why = in_words(&refusal, mechanism);
-                Err(refused(header, refusal.told, why))
+                Err(refused(header, refusal.client_message, why))
             }
         }
     }
@@ -309,7 +315,7 @@ impl<'a> Talk<'a> {
     /// Some clients go, or go on, when they are told that their token is refused: it is still the reason.
     fn explained(&self, farewell: Farewell) -> Farewell {
         let exchange = self.exchange.as_ref();
-        let refusal = exchange.and_then(|exchange| Some((exchange.refused()?, exchange.mechanism())));
+        let refusal = exchange.and_then(|exchange| Some((exchange.pending_refusal()?, exchange.mechanism())));
         match refusal {
             Some((refusal, mechanism)) => Farewell {
                 why: Why::Refused("login", in_words(refusal, mechanism)),
@@ -336,7 +342,7 @@ impl<'a> Talk<'a> {
 fn in_words(refusal: &Refusal, mechanism: SaslMechanism) -> String {
     let user = refusal.user.as_deref();
     let who = user.map_or_else(String::new, |user| format!("{}: ", shortened(user)));
-    format!("{who}{} ({})", refusal.why, mechanism.name())
+    format!("{who}{} ({})", refusal.reason, mechanism.name())
 }
 
 /// What somebody who speaks plain Kafka to this connection should have set.

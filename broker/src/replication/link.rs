@@ -11,7 +11,7 @@ use host::Clock;
 use ids::{BrokerId, Moment};
 use metadata::image::Image;
 use net::Nodes;
-use sasl::Login;
+use sasl::SaslClient;
 use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use wire::{ApiVersion, CorrelationId, Request, frame};
 
@@ -106,7 +106,7 @@ impl Link {
     }
 
     /// Logs in as this broker does everywhere; gives how long that lasts.
-    async fn log_in(&mut self, login: &Login) -> io::Result<Option<Duration>> {
+    async fn log_in(&mut self, login: &SaslClient) -> io::Result<Option<Duration>> {
         let asked = SaslHandshakeRequest {
             mechanism: login.mechanism().to_owned(),
         };
@@ -118,7 +118,7 @@ impl Link {
                 asked.mechanism
             )));
         }
-        let (mut exchange, mut token) = login.begin().await.map_err(denied)?;
+        let (mut exchange, mut token) = login.start().await.map_err(denied)?;
         loop {
             let said = SaslAuthenticateRequest {
                 auth_bytes: token.into(),
@@ -128,7 +128,10 @@ impl Link {
                 let why = answered.error_message.unwrap_or_default();
                 return Err(denied(format!("the login is refused: {why}")));
             }
-            match exchange.answer(&answered.auth_bytes).map_err(denied)? {
+            match exchange
+                .evaluate_challenge(&answered.auth_bytes)
+                .map_err(denied)?
+            {
                 Some(next) => token = next,
                 None => {
                     let lasts = u64::try_from(answered.session_lifetime_ms).unwrap_or(0);
@@ -198,7 +201,7 @@ mod tests {
     use host::{SimClock, WallMs};
     use metadata::access::{ScramCredential, ScramMechanism};
     use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
-    use sasl::{Answer, Credentials, Fetch, Server};
+    use sasl::{CredentialProvider, FetchFn, SaslServer, SaslStep};
     use tokio::net::{TcpListener, TcpStream};
     use wire::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
     use wire::{ErrorCode, Message, Reader, RequestHeader};
@@ -207,13 +210,13 @@ mod tests {
 
     struct Nobody;
 
-    impl Credentials for Nobody {
+    impl CredentialProvider for Nobody {
         fn scram(&self, _: &str, _: ScramMechanism) -> Option<ScramCredential> {
             None
         }
     }
 
-    fn fetch() -> Fetch {
+    fn fetch() -> FetchFn {
         Arc::new(|_| panic!("passwords need nothing from elsewhere"))
     }
 
@@ -264,25 +267,25 @@ mod tests {
             receive_bytes_max: 1000,
             failure_delay: Duration::ZERO,
         };
-        let server = Server::open(&settings, Arc::new(Nobody), &fetch()).unwrap();
+        let server = SaslServer::open(&settings, Arc::new(Nobody), &fetch()).unwrap();
         let (mut socket, mut inbox) = (Socket::Plain(stream), Inbox::new(1000));
         let (header, asked) = next::<SaslHandshakeRequest>(&mut inbox, &mut socket).await;
-        let mut exchange = server.begin(&asked.mechanism).unwrap();
+        let mut exchange = server.start(&asked.mechanism).unwrap();
         say(&mut socket, &header, &SaslHandshakeResponse::default()).await;
         let (header, said) = next::<SaslAuthenticateRequest>(&mut inbox, &mut socket).await;
-        let answer = match exchange.answer(&said.auth_bytes, WallMs(0)) {
-            Answer::LoggedIn(last, _) => SaslAuthenticateResponse {
+        let answer = match exchange.evaluate_response(&said.auth_bytes, WallMs(0)) {
+            SaslStep::Authenticated(last, _) => SaslAuthenticateResponse {
                 error_message: None,
                 auth_bytes: last.into(),
                 session_lifetime_ms,
                 ..Default::default()
             },
-            Answer::Refused(refusal) => SaslAuthenticateResponse {
+            SaslStep::Rejected(refusal) => SaslAuthenticateResponse {
                 error_code: ErrorCode::SASL_AUTHENTICATION_FAILED,
-                error_message: Some(refusal.told),
+                error_message: Some(refusal.client_message),
                 ..Default::default()
             },
-            Answer::GoOn(_) => panic!("PLAIN has one token"),
+            SaslStep::Challenge(_) => panic!("PLAIN has one token"),
         };
         say(&mut socket, &header, &answer).await;
     }

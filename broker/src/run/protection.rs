@@ -9,7 +9,7 @@ use metadata::config::{BrokerSettings, SaslClientSettings, TlsSettings};
 use metadata::principal::Principal;
 use net::Nodes;
 use observe::Metrics;
-use sasl::Fetch;
+use sasl::FetchFn;
 use tls::Tls;
 use tracing::warn;
 
@@ -54,7 +54,7 @@ impl Protection {
     ///
     /// # Errors
     /// A line for each mistake.
-    pub fn open(settings: &BrokerSettings, fetch: &Fetch) -> Result<Protection, Vec<String>> {
+    pub fn open(settings: &BrokerSettings, fetch: &FetchFn) -> Result<Protection, Vec<String>> {
         let (mut protection, mut wrong) = (Protection::default(), Vec::new());
         let nodes = |tls, login: &Option<SaslClientSettings>| match (tls, login) {
             (None, None) => None,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use net::Stream;
-use sasl::Login;
+use sasl::SaslClient;
 use tls::Tls;
 use tokio::time::timeout;
 
@@ -21,7 +21,7 @@ pub struct Access {
     /// What protects connections; `None` is plain text.
     pub tls: Option<Arc<Tls>>,
     /// What logs in; `None` where listeners do not want it.
-    pub login: Option<Arc<Login>>,
+    pub login: Option<Arc<SaslClient>>,
 }
 
 impl Access {

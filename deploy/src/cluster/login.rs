@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use sasl::{Login, LoginExchange};
+use sasl::{ClientExchange, SaslClient};
 use wire::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
@@ -19,7 +19,7 @@ pub const AUTHENTICATE: ApiVersion = ApiVersion(2);
 /// A login that goes on.
 #[derive(Debug)]
 pub struct LoggingIn {
-    exchange: LoginExchange,
+    exchange: ClientExchange,
     /// What is to be sent next.
     pub next: SaslAuthenticateRequest,
 }
@@ -34,7 +34,7 @@ pub enum Step {
 }
 
 /// The first question.
-pub fn handshake(login: &Login) -> SaslHandshakeRequest {
+pub fn handshake(login: &SaslClient) -> SaslHandshakeRequest {
     SaslHandshakeRequest {
         mechanism: login.mechanism().to_owned(),
     }
@@ -44,7 +44,7 @@ pub fn handshake(login: &Login) -> SaslHandshakeRequest {
 ///
 /// # Errors
 /// Why it does not, with the next step; or why there is nothing to log in with.
-pub async fn begin(login: &Login, answer: &SaslHandshakeResponse) -> Result<LoggingIn, String> {
+pub async fn begin(login: &SaslClient, answer: &SaslHandshakeResponse) -> Result<LoggingIn, String> {
     let mechanism = login.mechanism();
     match answer.error_code {
         ErrorCode::NONE => {}
@@ -62,7 +62,7 @@ pub async fn begin(login: &Login, answer: &SaslHandshakeResponse) -> Result<Logg
         }
         code => return Err(format!("it refused SaslHandshake: {code}")),
     }
-    let begun = login.begin().await;
+    let begun = login.start().await;
     let (exchange, token) = begun.map_err(|error| format!("there is nothing to log in with: {error}"))?;
     Ok(LoggingIn {
         exchange,
@@ -83,7 +83,7 @@ impl LoggingIn {
                 "the login was refused: {why}; sasl.mechanism and sasl.jaas.config say who logs in, and how"
             ));
         }
-        let token = self.exchange.answer(&answer.auth_bytes);
+        let token = self.exchange.evaluate_challenge(&answer.auth_bytes);
         Ok(
             match token.map_err(|error| format!("the login failed: {error}"))? {
                 Some(token) => {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use ids::properties::render_property;
 use metadata::config::{ClientSettings, is_env_var_set};
-use sasl::Login;
+use sasl::SaslClient;
 use tls::Tls;
 
 use crate::address::Address;
@@ -140,7 +140,9 @@ pub fn configured(path: Option<&Path>, environment: &[(String, String)]) -> Resu
     Ok(Access {
         brokers: brokers.map(|(host, port)| Address { host, port }).collect(),
         tls: tls.map_err(|error| wrong(vec![error.to_string()]))?,
-        login: settings.sasl.map(|login| Login::open(&login, &net::fetcher())),
+        login: settings
+            .sasl
+            .map(|login| SaslClient::open(&login, &net::fetcher())),
     })
 }
 

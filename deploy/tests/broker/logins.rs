@@ -293,8 +293,8 @@ fn the_first_request_after_the_end_of_a_login_is_not_answered() {
 
 /// Logs in by SCRAM as a node does.
 fn by_scram(peer: &mut Peer, user: &str, secret: &str) -> ErrorCode {
-    let fetch: sasl::Fetch = std::sync::Arc::new(|_| panic!("a password needs nothing from elsewhere"));
-    let login = sasl::Login::open(
+    let fetch: sasl::FetchFn = std::sync::Arc::new(|_| panic!("a password needs nothing from elsewhere"));
+    let login = sasl::SaslClient::open(
         &SaslClientSettings {
             mechanism: SCRAM,
             credentials: SaslCredentials::Password {
@@ -305,7 +305,7 @@ fn by_scram(peer: &mut Peer, user: &str, secret: &str) -> ErrorCode {
         &fetch,
     );
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    let (mut exchange, mut token) = runtime.block_on(login.begin()).unwrap();
+    let (mut exchange, mut token) = runtime.block_on(login.start()).unwrap();
     peer.ask(1, &handshake(login.mechanism()));
     loop {
         let answer = peer.ask(
@@ -317,7 +317,7 @@ fn by_scram(peer: &mut Peer, user: &str, secret: &str) -> ErrorCode {
         if answer.error_code.is_error() {
             return answer.error_code;
         }
-        match exchange.answer(&answer.auth_bytes).unwrap() {
+        match exchange.evaluate_challenge(&answer.auth_bytes).unwrap() {
             Some(next) => token = next,
             None => return ErrorCode::NONE,
         }
@@ -335,7 +335,7 @@ fn a_user_who_was_deleted_does_not_come_in_again() {
             credential,
         }]);
     };
-    let credential = sasl::credential("pw", b"salt", 4096, ScramMechanism::Sha256);
+    let credential = sasl::derive_credential("pw", b"salt", 4096, ScramMechanism::Sha256);
     let mut result = by_scram(&mut broker.connect_to(LOGIN), "carol", "pw");
     assert_eq!(result, ErrorCode::SASL_AUTHENTICATION_FAILED);
     for (credential, expected) in [

@@ -99,7 +99,7 @@ impl Way {
             password: Secret::new(password),
         };
         assert_eq!(login.credentials, with);
-        let fetch: sasl::Fetch = Arc::new(|_| Box::pin(async { Err("nothing is fetched".to_owned()) }));
+        let fetch: sasl::FetchFn = Arc::new(|_| Box::pin(async { Err("nothing is fetched".to_owned()) }));
         Nodes::new(Some(tls), &[Principal::user("controller")]).with_login(&login, &fetch)
     }
 

@@ -13,7 +13,7 @@ use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue, LOCA
 use hyper::{Method, Request, Response, Uri};
 use metadata::config::TlsSettings;
 use percent_encoding::percent_decode_str;
-use sasl::{Fetch, Fetched, Wanted};
+use sasl::{FetchFn, FetchResult, FetchTarget};
 use tls::Tls;
 use tokio::task::spawn_blocking;
 
@@ -27,11 +27,11 @@ const BYTES_MAX: usize = 1024 * 1024;
 const TOLD_MAX: usize = 200;
 
 /// Fetches whatever is wanted.
-pub fn fetcher() -> Fetch {
+pub fn fetcher() -> FetchFn {
     Arc::new(|wanted| fetch(wanted, PATIENCE).boxed())
 }
 
-async fn fetch(wanted: Wanted, patience: Duration) -> Fetched {
+async fn fetch(wanted: FetchTarget, patience: Duration) -> FetchResult {
     match wanted.url.strip_prefix("file:") {
         Some(path) => in_time(patience, from_file(path)).await?,
         None => by_http(&wanted, patience).await,
@@ -39,7 +39,7 @@ async fn fetch(wanted: Wanted, patience: Duration) -> Fetched {
 }
 
 /// `file:/path`, `file:///path`, or with `localhost` between the slashes.
-async fn from_file(path: &str) -> Fetched {
+async fn from_file(path: &str) -> FetchResult {
     let path = path.strip_prefix("//localhost").unwrap_or(path);
     let path = path.strip_prefix("//").unwrap_or(path);
     if !path.starts_with('/') {
@@ -54,7 +54,7 @@ async fn from_file(path: &str) -> Fetched {
         .map_err(|error| error.to_string())
 }
 
-async fn by_http(wanted: &Wanted, patience: Duration) -> Fetched {
+async fn by_http(wanted: &FetchTarget, patience: Duration) -> FetchResult {
     let url: Uri = wanted
         .url
         .parse()
@@ -87,14 +87,14 @@ async fn opened(settings: Option<TlsSettings>) -> Result<Arc<Tls>, String> {
     opened.map_err(|error| error.to_string())
 }
 
-fn request(wanted: &Wanted, url: &Uri) -> hyper::http::Result<Request<Bytes>> {
+fn request(wanted: &FetchTarget, url: &Uri) -> hyper::http::Result<Request<Bytes>> {
     let path = url.path_and_query().map_or("/", |path| path.as_str());
     let host = url.authority().map_or("", |authority| authority.as_str());
     let mut request = Request::builder()
         .uri(path)
         .header(HOST, host)
         .header(ACCEPT, "application/json");
-    if let Some(basic) = &wanted.basic {
+    if let Some(basic) = &wanted.basic_auth {
         let mut basic = HeaderValue::try_from(format!("Basic {}", basic.reveal()))?;
         basic.set_sensitive(true);
         request = request.header(AUTHORIZATION, basic);
@@ -108,7 +108,7 @@ fn request(wanted: &Wanted, url: &Uri) -> hyper::http::Result<Request<Bytes>> {
     }
 }
 
-fn answer(response: Response<Bytes>) -> Fetched {
+fn answer(response: Response<Bytes>) -> FetchResult {
     let status = response.status();
     if status.is_redirection() {
         let there = response.headers().get(LOCATION).map(HeaderValue::as_bytes);
@@ -137,17 +137,17 @@ mod tests {
 
     use super::*;
 
-    fn wanted(url: &str) -> Wanted {
-        Wanted {
+    fn wanted(url: &str) -> FetchTarget {
+        FetchTarget {
             url: url.to_owned(),
             tls: None,
-            basic: None,
+            basic_auth: None,
             form: None,
         }
     }
 
     /// Asks somebody who answers always the same; gives what was asked, and what came of it.
-    async fn asked(mut wanted: Wanted, answer: &[u8]) -> (String, Fetched) {
+    async fn asked(mut wanted: FetchTarget, answer: &[u8]) -> (String, FetchResult) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         wanted.url = wanted.url.replace("HERE", &address.to_string());
@@ -175,8 +175,8 @@ mod tests {
             "GET /keys?all=1 HTTP/1.1\r\nhost: HERE\r\naccept: application/json\r\n\r\n"
         );
 
-        let post = Wanted {
-            basic: Some(Secret::new("aWQ6c2VjcmV0")),
+        let post = FetchTarget {
+            basic_auth: Some(Secret::new("aWQ6c2VjcmV0")),
             form: Some("grant_type=client_credentials".to_owned()),
             ..wanted("http://HERE")
         };

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 use metadata::principal::Principal;
-use sasl::Server;
+use sasl::SaslServer;
 use tls::{Peer, Tls};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
@@ -140,7 +140,7 @@ impl Gate {
         &self,
         mut stream: Stream,
         nodes: &Nodes,
-        server: &Arc<Server>,
+        server: &Arc<SaslServer>,
     ) -> Result<(Stream, Entered), TurnedAway> {
         let judge = |who: &Principal| nodes.expect(who);
         let tried = self.lobby.wait(let_in(&mut stream, server, judge)).await;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use host::{Clock as _, OsClock, WallMs};
 use metadata::principal::Principal;
-use sasl::{Answer, Exchange, LoggedIn, Login, Refusal, Server};
+use sasl::{AuthenticatedUser, Refusal, SaslClient, SaslServer, SaslStep, ServerExchange};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 /// What begins an answer.
@@ -85,8 +85,11 @@ pub struct Entered {
 ///
 /// # Errors
 /// `PermissionDenied` with the reason in words when he refuses, or is not who he should be.
-pub async fn log_in(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), login: &Login) -> io::Result<()> {
-    let (mut exchange, mut token) = login.begin().await.map_err(denied)?;
+pub async fn log_in(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    login: &SaslClient,
+) -> io::Result<()> {
+    let (mut exchange, mut token) = login.start().await.map_err(denied)?;
     let mut said = frame(login.mechanism().as_bytes());
     loop {
         said.extend(frame(&token));
@@ -95,10 +98,10 @@ pub async fn log_in(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), login: &
         said.clear();
         let answer = read(stream, ANSWER_BYTES_MAX).await.map_err(no_answer)?;
         let next = match answer.split_first() {
-            Some((&GO_ON, challenge)) => exchange.answer(challenge).map_err(denied)?,
+            Some((&GO_ON, challenge)) => exchange.evaluate_challenge(challenge).map_err(denied)?,
             Some((&IS_IN, last)) => {
                 // Only now is it known that he is who he should be.
-                return match exchange.answer(last).map_err(denied)? {
+                return match exchange.evaluate_challenge(last).map_err(denied)? {
                     None => Ok(()),
                     Some(_) => Err(denied("the other end ended the login too early")),
                 };
@@ -132,14 +135,14 @@ fn no_answer(error: io::Error) -> io::Error {
 /// [`NotLoggedIn`].
 pub async fn let_in(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-    server: &Arc<Server>,
+    server: &Arc<SaslServer>,
     judge: impl FnOnce(&Principal) -> Result<(), String>,
 ) -> Result<Entered, NotLoggedIn> {
     let name = match read(stream, NAME_BYTES_MAX).await {
         Err(error) if too_long(&error) == Some(HTTP2) => return Err(NotLoggedIn::NotTried),
         name => String::from_utf8_lossy(&name?).into_owned(),
     };
-    let (told, why) = match server.begin(&name) {
+    let (told, why) = match server.start(&name) {
         None => {
             let why = not_enabled(&name, server);
             (why.clone(), NotLoggedIn::Mechanism(why))
@@ -147,7 +150,7 @@ pub async fn let_in(
         Some(exchange) => match judged(stream, server, exchange).await? {
             Err(refusal) => {
                 let why = for_the_operator(&refusal);
-                (refusal.told, NotLoggedIn::Refused(why))
+                (refusal.client_message, NotLoggedIn::Refused(why))
             }
             Ok((last, entered)) => match judge(&entered.principal) {
                 Err(why) => (why.clone(), NotLoggedIn::Stranger(why)),
@@ -164,7 +167,7 @@ pub async fn let_in(
     Err(why)
 }
 
-fn not_enabled(name: &str, server: &Server) -> String {
+fn not_enabled(name: &str, server: &SaslServer) -> String {
     let enabled = server.settings().mechanisms.iter().map(|one| one.name());
     let enabled = enabled.collect::<Vec<_>>().join(", ");
     let name = name.escape_debug();
@@ -172,7 +175,7 @@ fn not_enabled(name: &str, server: &Server) -> String {
 }
 
 fn for_the_operator(refusal: &Refusal) -> String {
-    let why = &refusal.why;
+    let why = &refusal.reason;
     match &refusal.user {
         Some(user) => format!("the login of {} failed: {why}", user.escape_debug()),
         None => format!("the login failed: {why}"),
@@ -182,8 +185,8 @@ fn for_the_operator(refusal: &Refusal) -> String {
 /// Hears all tokens; gives who he is, with the last word to him.
 async fn judged(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-    server: &Server,
-    mut exchange: Exchange,
+    server: &SaslServer,
+    mut exchange: ServerExchange,
 ) -> io::Result<Result<(Vec<u8>, Entered), Refusal>> {
     let clock = OsClock::new();
     let configured = server
@@ -193,15 +196,21 @@ async fn judged(
         .copied();
     loop {
         let token = read(stream, server.settings().receive_bytes_max).await?;
-        match exchange.answer(&token, clock.wall()) {
-            Answer::GoOn(challenge) => answer(stream, GO_ON, &challenge).await?,
-            Answer::LoggedIn(last, LoggedIn { principal, ends }) => {
+        match exchange.evaluate_response(&token, clock.wall()) {
+            SaslStep::Challenge(challenge) => answer(stream, GO_ON, &challenge).await?,
+            SaslStep::Authenticated(
+                last,
+                AuthenticatedUser {
+                    principal,
+                    expires_at: ends,
+                },
+            ) => {
                 let left = |ends: WallMs| u64::try_from(ends.0.saturating_sub(clock.wall().0)).unwrap_or(0);
                 let left = ends.map(|ends| Duration::from_millis(left(ends)));
                 let lasts = left.into_iter().chain(configured).min();
                 return Ok(Ok((last, Entered { principal, lasts })));
             }
-            Answer::Refused(refusal) => return Ok(Err(refusal)),
+            SaslStep::Rejected(refusal) => return Ok(Err(refusal)),
         }
     }
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use metadata::config::{SaslClientSettings, SaslCredentials, TlsSettings};
 use metadata::principal::Principal;
 use rustls::pki_types::CertificateDer;
-use sasl::{Fetch, Login, Server};
+use sasl::{FetchFn, SaslClient, SaslServer};
 use tls::{Peer, Tls, TlsError};
 use tokio::net::TcpStream;
 
@@ -18,9 +18,9 @@ use crate::stream::Stream;
 #[derive(Debug, Clone)]
 pub struct Nodes {
     tls: Option<Arc<Tls>>,
-    login: Option<Arc<Login>>,
+    login: Option<Arc<SaslClient>>,
     /// Where others log in here.
-    server: Option<Arc<Server>>,
+    server: Option<Arc<SaslServer>>,
     /// As whom this node logs in, where its configuration names him.
     own_user: Option<Principal>,
     super_users: Arc<[Principal]>,
@@ -48,13 +48,13 @@ impl Nodes {
 
     /// This node logs in there. What a certificate says of who somebody is counts no more.
     #[must_use]
-    pub fn with_login(self, settings: &SaslClientSettings, fetch: &Fetch) -> Nodes {
+    pub fn with_login(self, settings: &SaslClientSettings, fetch: &FetchFn) -> Nodes {
         let own_user = match &settings.credentials {
             SaslCredentials::Password { user, .. } => Some(Principal::user(user)),
             SaslCredentials::Token(_) => None,
         };
         Nodes {
-            login: Some(Login::open(settings, fetch)),
+            login: Some(SaslClient::open(settings, fetch)),
             own_user,
             ..self
         }
@@ -62,7 +62,7 @@ impl Nodes {
 
     /// Others log in here.
     #[must_use]
-    pub fn with_server(self, server: Arc<Server>) -> Nodes {
+    pub fn with_server(self, server: Arc<SaslServer>) -> Nodes {
         Nodes {
             server: Some(server),
             ..self
@@ -75,12 +75,12 @@ impl Nodes {
     }
 
     /// How this node logs in, where it must. [`Self::protect`] leaves that to others: each protocol has a way of its own.
-    pub fn login(&self) -> Option<&Arc<Login>> {
+    pub fn login(&self) -> Option<&Arc<SaslClient>> {
         self.login.as_ref()
     }
 
     /// Where others log in, where they must.
-    pub(crate) fn server(&self) -> Option<&Arc<Server>> {
+    pub(crate) fn server(&self) -> Option<&Arc<SaslServer>> {
         self.server.as_ref()
     }
 

@@ -10,7 +10,7 @@ use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslS
 use metadata::principal::Principal;
 use net::{Called, Gate, Listener, Nodes, Stream, TurnedAway};
 use proptest::prelude::*;
-use sasl::{Credentials, Fetch, Server};
+use sasl::{CredentialProvider, FetchFn, SaslServer};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
@@ -20,13 +20,13 @@ const SCRAM: SaslMechanism = SaslMechanism::Scram(ScramMechanism::Sha256);
 /// Everybody's password is `secret`.
 struct Everybody;
 
-impl Credentials for Everybody {
+impl CredentialProvider for Everybody {
     fn scram(&self, _: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
-        Some(sasl::credential("secret", b"salt", 4096, mechanism))
+        Some(sasl::derive_credential("secret", b"salt", 4096, mechanism))
     }
 }
 
-fn fetch() -> Fetch {
+fn fetch() -> FetchFn {
     Arc::new(|_| Box::pin(async { Err("nothing is fetched".to_owned()) }))
 }
 
@@ -48,7 +48,7 @@ fn gate_for(sessions: BTreeMap<SaslMechanism, Duration>) -> Gate {
         receive_bytes_max: 1024,
         failure_delay: Duration::ZERO,
     };
-    let server = Server::open(&settings, Arc::new(Everybody), &fetch()).unwrap();
+    let server = SaslServer::open(&settings, Arc::new(Everybody), &fetch()).unwrap();
     let own = caller("own", "secret", SCRAM);
     Gate::new(Some(own.with_server(server)))
 }

@@ -7,31 +7,31 @@ use metadata::principal::Principal;
 
 /// Who has logged in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LoggedIn {
+pub struct AuthenticatedUser {
     /// As whom.
     pub principal: Principal,
     /// When his token ends, if he has one.
-    pub ends: Option<WallMs>,
+    pub expires_at: Option<WallMs>,
 }
 
 /// Why somebody has not.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
     /// What he is told; it does not say whether the user exists.
-    pub told: String,
+    pub client_message: String,
     /// What the operator is told.
-    pub why: String,
+    pub reason: String,
     /// Who he says that he is, where he said it.
     pub user: Option<String>,
 }
 
 /// What a token is answered with.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Answer {
+pub enum SaslStep {
     /// Send this, and wait for the next.
-    GoOn(Vec<u8>),
+    Challenge(Vec<u8>),
     /// Send this; he is in.
-    LoggedIn(Vec<u8>, LoggedIn),
+    Authenticated(Vec<u8>, AuthenticatedUser),
     /// He is not, and it is over.
-    Refused(Refusal),
+    Rejected(Refusal),
 }

@@ -7,13 +7,14 @@ use std::fmt::Write as _;
 /// Between the parts of a message; alone it is how a client takes note of a refusal.
 const SEPARATOR: char = '\x01';
 /// What a client answers when it was told why its token is refused.
-pub(crate) const UNDERSTOOD: &[u8] = b"\x01";
+pub(crate) const ERROR_ACK: &[u8] = b"\x01";
 
 /// What somebody shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Shown<'a> {
+#[doc(alias = "OAuthBearerClientInitialResponse")]
+pub(crate) struct ClientInitialResponse<'a> {
     /// As whom he wants to act; empty where it is himself.
-    pub(crate) acts_as: &'a str,
+    pub(crate) authzid: &'a str,
     pub(crate) token: &'a str,
 }
 
@@ -21,13 +22,13 @@ pub(crate) struct Shown<'a> {
 ///
 /// # Errors
 /// What is wrong with it.
-pub(crate) fn read(message: &[u8]) -> Result<Shown<'_>, &'static str> {
+pub(crate) fn parse(message: &[u8]) -> Result<ClientInitialResponse<'_>, &'static str> {
     let text = std::str::from_utf8(message).map_err(|_| "the message is no UTF-8")?;
     let (header, pairs) = text
         .split_once(SEPARATOR)
         .ok_or("the message does not have the parts of OAUTHBEARER")?;
-    let acts_as = header.strip_prefix("n,").and_then(|rest| rest.strip_suffix(','));
-    let acts_as = match acts_as.ok_or("the message does not begin with n,,")? {
+    let authzid = header.strip_prefix("n,").and_then(|rest| rest.strip_suffix(','));
+    let authzid = match authzid.ok_or("the message does not begin with n,,")? {
         "" => "",
         named => named.strip_prefix("a=").ok_or("the message has a bad name")?,
     };
@@ -41,7 +42,7 @@ pub(crate) fn read(message: &[u8]) -> Result<Shown<'_>, &'static str> {
             .ok_or("the message has a part without a value")?
         {
             ("auth", value) => token = token.or(Some(value)),
-            (key, _) if !key.is_empty() && key.bytes().all(|letter| letter.is_ascii_alphabetic()) => {}
+            (key, _) if !key.is_empty() && key.bytes().all(|byte| byte.is_ascii_alphabetic()) => {}
             _ => return Err("the message has an extension with a bad name"),
         }
     }
@@ -49,8 +50,8 @@ pub(crate) fn read(message: &[u8]) -> Result<Shown<'_>, &'static str> {
         .and_then(|value| value.split_once(' '))
         .ok_or("the message has no token")?;
     match scheme.eq_ignore_ascii_case("bearer") {
-        true => Ok(Shown {
-            acts_as,
+        true => Ok(ClientInitialResponse {
+            authzid,
             token: token.trim_start_matches(' '),
         }),
         false => Err("the message has something else than a bearer's token"),
@@ -58,7 +59,7 @@ pub(crate) fn read(message: &[u8]) -> Result<Shown<'_>, &'static str> {
 }
 
 /// Writes it, for somebody who acts as himself.
-pub(crate) fn write(token: &str) -> Vec<u8> {
+pub(crate) fn encode(token: &str) -> Vec<u8> {
     let mut text = String::with_capacity(token.len() + 20);
     // Writing to a text never fails.
     let _ = write!(text, "n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}{SEPARATOR}");
@@ -73,16 +74,16 @@ mod tests {
 
     #[test]
     fn a_message_has_a_token_and_maybe_more() {
-        assert_eq!(write("a.b.c"), b"n,,\x01auth=Bearer a.b.c\x01\x01");
-        let message = write("a.b.c");
-        let shown = read(&message).unwrap();
-        assert_eq!((shown.acts_as, shown.token), ("", "a.b.c"));
-        let shown = read(b"n,a=me,\x01logicalCluster=x=y\x01auth=bearer  a.b.c\x01\x01").unwrap();
-        assert_eq!((shown.acts_as, shown.token), ("me", "a.b.c"));
+        assert_eq!(encode("a.b.c"), b"n,,\x01auth=Bearer a.b.c\x01\x01");
+        let message = encode("a.b.c");
+        let parsed = parse(&message).unwrap();
+        assert_eq!((parsed.authzid, parsed.token), ("", "a.b.c"));
+        let parsed = parse(b"n,a=me,\x01logicalCluster=x=y\x01auth=bearer  a.b.c\x01\x01").unwrap();
+        assert_eq!((parsed.authzid, parsed.token), ("me", "a.b.c"));
 
-        for bad in [
+        for error in [
             &b""[..],
-            UNDERSTOOD,
+            ERROR_ACK,
             b"n,,\x01\x01",
             b"n,,\x01auth=Bearer a.b.c\x01",
             b"n,,\x01auth=Basic a.b.c\x01\x01",
@@ -93,16 +94,16 @@ mod tests {
             b"y,,\x01auth=Bearer a.b.c\x01\x01",
             b"n,,\x01auth=Bearer \xff\x01\x01",
         ] {
-            assert!(read(bad).is_err(), "{bad:?} was taken");
+            assert!(parse(error).is_err(), "{error:?} was taken");
         }
     }
 
     proptest! {
         #[test]
         fn every_token_comes_through(token in "[-_.a-zA-Z0-9]{1,80}", noise in "[n,a=uthBer \x01]{0,40}") {
-            let message = write(&token);
-            prop_assert_eq!(read(&message).unwrap().token, &token);
-            let _ = read(noise.as_bytes());
+            let message = encode(&token);
+            prop_assert_eq!(parse(&message).unwrap().token, &token);
+            let _ = parse(noise.as_bytes());
         }
     }
 }

@@ -10,54 +10,58 @@ use metadata::access::ScramMechanism;
 use metadata::config::SaslMechanism;
 use metadata::principal::Principal;
 
-use crate::answer::{Answer, LoggedIn, Refusal};
-use crate::keys::{is_same, random_text};
-use crate::known::Known;
-use crate::scram::{Challenge, read_client_first};
+use crate::answer::{AuthenticatedUser, Refusal, SaslStep};
+use crate::keys::{constant_time_eq, random_string};
+use crate::known::CredentialStore;
+use crate::scram::{ScramServer, parse_client_first};
 use crate::{bearer, plain};
 
-const NOT_HIM: &str =
+const AUTHZID_MISMATCH: &str =
     "Authentication failed: Client requested an authorization id that is different from username";
 
 /// What is wrong with a token is for the operator.
-const TOKEN_REFUSED: &str = r#"{"status":"invalid_token"}"#;
+const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 
 /// One login, token by token.
-pub struct Exchange {
-    known: Arc<Known>,
+pub struct ServerExchange {
+    store: Arc<CredentialStore>,
     mechanism: SaslMechanism,
     /// What it is for, in Kafka's words.
     purpose: &'static str,
-    step: Step,
+    state: ExchangeState,
 }
 
-enum Step {
-    Begun,
+enum ExchangeState {
+    Initial,
     /// Whoever proves it is let in only where there is such a user.
     Scram {
-        challenge: Box<Challenge>,
-        is_known: bool,
+        challenge: Box<ScramServer>,
+        user_exists: bool,
     },
     /// He has been told, and is refused when he has taken note.
-    TokenRefused(Box<Refusal>),
-    Over,
+    TokenRejected(Box<Refusal>),
+    Done,
 }
 
-impl fmt::Debug for Exchange {
+impl fmt::Debug for ServerExchange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Exchange")
+        f.debug_struct("ServerExchange")
             .field("mechanism", &self.mechanism)
             .finish_non_exhaustive()
     }
 }
 
-impl Exchange {
-    pub(crate) fn new(known: Arc<Known>, mechanism: SaslMechanism, purpose: &'static str) -> Exchange {
-        Exchange {
-            known,
+impl ServerExchange {
+    pub(crate) fn new(
+        store: Arc<CredentialStore>,
+        mechanism: SaslMechanism,
+        purpose: &'static str,
+    ) -> ServerExchange {
+        ServerExchange {
+            store,
             mechanism,
             purpose,
-            step: Step::Begun,
+            state: ExchangeState::Initial,
         }
     }
 
@@ -67,141 +71,154 @@ impl Exchange {
     }
 
     /// Why he will be refused, as long as he was told and has not taken note of it: some clients never do.
-    pub fn refused(&self) -> Option<&Refusal> {
-        match &self.step {
-            Step::TokenRefused(refusal) => Some(refusal),
+    pub fn pending_refusal(&self) -> Option<&Refusal> {
+        match &self.state {
+            ExchangeState::TokenRejected(refusal) => Some(refusal),
             _ => None,
         }
     }
 
     /// Answers the next token.
-    pub fn answer(&mut self, token: &[u8], now: WallMs) -> Answer {
-        let step = std::mem::replace(&mut self.step, Step::Over);
-        let answer = match (step, self.mechanism) {
-            (Step::Begun, SaslMechanism::Plain) => self.plain(token),
-            (Step::Begun, SaslMechanism::Scram(mechanism)) => self.scram_begins(mechanism, token),
-            (Step::Begun, SaslMechanism::OauthBearer) => self.token(token, now),
-            (Step::TokenRefused(refusal), _) => Err(*refusal),
-            (Step::Scram { challenge, is_known }, _) => self.scram_ends(&challenge, is_known, token),
-            (Step::Over, _) => Err(self.malformed("the login was over")),
+    pub fn evaluate_response(&mut self, token: &[u8], now: WallMs) -> SaslStep {
+        let state = std::mem::replace(&mut self.state, ExchangeState::Done);
+        let response = match (state, self.mechanism) {
+            (ExchangeState::Initial, SaslMechanism::Plain) => self.handle_plain(token),
+            (ExchangeState::Initial, SaslMechanism::Scram(mechanism)) => {
+                self.handle_scram_first(mechanism, token)
+            }
+            (ExchangeState::Initial, SaslMechanism::OauthBearer) => self.handle_oauthbearer(token, now),
+            (ExchangeState::TokenRejected(refusal), _) => Err(*refusal),
+            (
+                ExchangeState::Scram {
+                    challenge,
+                    user_exists,
+                },
+                _,
+            ) => self.handle_scram_final(&challenge, user_exists, token),
+            (ExchangeState::Done, _) => Err(self.malformed("the login was over")),
         };
-        answer.unwrap_or_else(Answer::Refused)
+        response.unwrap_or_else(SaslStep::Rejected)
     }
 
-    fn plain(&self, token: &[u8]) -> Result<Answer, Refusal> {
-        let said = plain::read(token).map_err(|why| self.malformed(why))?;
-        let held = self.known.settings.plain_users.get(said.user);
-        let is_right = is_same(
-            said.password.as_bytes(),
-            held.map_or("", |password| password.reveal()).as_bytes(),
+    fn handle_plain(&self, token: &[u8]) -> Result<SaslStep, Refusal> {
+        let message = plain::parse(token).map_err(|reason| self.malformed(reason))?;
+        let stored = self.store.settings.plain_users.get(message.user);
+        let matches_password = constant_time_eq(
+            message.password.as_bytes(),
+            stored.map_or("", |password| password.reveal()).as_bytes(),
         );
-        if !is_right {
-            let why = held.map_or("there is no such user", |_| "wrong password");
+        if !matches_password {
+            let reason = stored.map_or("there is no such user", |_| "wrong password");
             return Err(Refusal {
-                told: "Authentication failed: Invalid username or password".to_owned(),
-                why: why.to_owned(),
-                user: Some(said.user.to_owned()),
+                client_message: "Authentication failed: Invalid username or password".to_owned(),
+                reason: reason.to_owned(),
+                user: Some(message.user.to_owned()),
             });
         }
-        expect_himself(said.acts_as, said.user)?;
-        Ok(logged_in(Vec::new(), said.user))
+        check_authzid(message.authzid, message.user)?;
+        Ok(authenticated_step(Vec::new(), message.user))
     }
 
-    fn scram_begins(&mut self, mechanism: ScramMechanism, token: &[u8]) -> Result<Answer, Refusal> {
-        let first = read_client_first(token).map_err(|why| self.malformed(why))?;
+    fn handle_scram_first(&mut self, mechanism: ScramMechanism, token: &[u8]) -> Result<SaslStep, Refusal> {
+        let first = parse_client_first(token).map_err(|reason| self.malformed(reason))?;
         // Said before anything is looked up, so that it tells nothing of the users.
-        expect_himself(&first.acts_as, &first.user)?;
-        if first.has_token {
-            return Err(self.invalid("delegation tokens are not served", Some(&first.user)));
+        check_authzid(&first.authzid, &first.user)?;
+        if first.is_token_auth {
+            return Err(self.invalid_credentials("delegation tokens are not served", Some(&first.user)));
         }
-        let (credential, is_known) = self.known.scram(&first.user, mechanism);
-        let challenge = Challenge::new(mechanism, credential, first, &random_text(&OsEntropy));
-        let text = challenge.text().to_owned();
-        self.step = Step::Scram {
+        let (credential, user_exists) = self.store.scram(&first.user, mechanism);
+        let challenge = ScramServer::new(mechanism, credential, first, &random_string(&OsEntropy));
+        let text = challenge.server_first().to_owned();
+        self.state = ExchangeState::Scram {
             challenge: Box::new(challenge),
-            is_known,
+            user_exists,
         };
-        Ok(Answer::GoOn(text.into_bytes()))
+        Ok(SaslStep::Challenge(text.into_bytes()))
     }
 
-    fn scram_ends(&self, challenge: &Challenge, is_known: bool, token: &[u8]) -> Result<Answer, Refusal> {
+    fn handle_scram_final(
+        &self,
+        challenge: &ScramServer,
+        user_exists: bool,
+        token: &[u8],
+    ) -> Result<SaslStep, Refusal> {
         let user = challenge.user();
-        match (challenge.check(token), is_known) {
-            (Ok(proof), true) => Ok(logged_in(proof.into_bytes(), user)),
-            (Err(why), true) => Err(self.invalid(why, Some(user))),
+        match (challenge.verify_client_final(token), user_exists) {
+            (Ok(proof), true) => Ok(authenticated_step(proof.into_bytes(), user)),
+            (Err(reason), true) => Err(self.invalid_credentials(reason, Some(user))),
             (_, false) => {
-                let why = format!("there is no such user for {}", self.mechanism.name());
-                Err(self.invalid(&why, Some(user)))
+                let reason = format!("there is no such user for {}", self.mechanism.name());
+                Err(self.invalid_credentials(&reason, Some(user)))
             }
         }
     }
 
-    fn token(&mut self, message: &[u8], now: WallMs) -> Result<Answer, Refusal> {
-        let shown = bearer::read(message).map_err(|why| self.malformed(why))?;
-        match self.known.bearer(shown.token, now) {
+    fn handle_oauthbearer(&mut self, message: &[u8], now: WallMs) -> Result<SaslStep, Refusal> {
+        let parsed = bearer::parse(message).map_err(|reason| self.malformed(reason))?;
+        match self.store.validate_token(parsed.token, now) {
             Ok(bearer) => {
-                expect_bearer(shown.acts_as, &bearer.user)?;
-                let him = LoggedIn {
+                check_token_authzid(parsed.authzid, &bearer.user)?;
+                let authenticated = AuthenticatedUser {
                     principal: Principal::user(bearer.user),
-                    ends: Some(bearer.ends),
+                    expires_at: Some(bearer.expires_at),
                 };
-                Ok(Answer::LoggedIn(Vec::new(), him))
+                Ok(SaslStep::Authenticated(Vec::new(), authenticated))
             }
-            Err(bad) => {
+            Err(error) => {
                 let refusal = Refusal {
-                    told: TOKEN_REFUSED.to_owned(),
-                    why: bad.why,
-                    user: bad.user,
+                    client_message: INVALID_TOKEN.to_owned(),
+                    reason: error.reason,
+                    user: error.user,
                 };
-                self.step = Step::TokenRefused(Box::new(refusal));
-                Ok(Answer::GoOn(TOKEN_REFUSED.into()))
+                self.state = ExchangeState::TokenRejected(Box::new(refusal));
+                Ok(SaslStep::Challenge(INVALID_TOKEN.into()))
             }
         }
     }
 
-    fn malformed(&self, why: &str) -> Refusal {
-        self.invalid(why, None)
+    fn malformed(&self, reason: &str) -> Refusal {
+        self.invalid_credentials(reason, None)
     }
 
     /// Refuses in the words that Kafka has for whatever it does not explain.
-    fn invalid(&self, why: &str, user: Option<&str>) -> Refusal {
+    fn invalid_credentials(&self, reason: &str, user: Option<&str>) -> Refusal {
         Refusal {
-            told: format!(
+            client_message: format!(
                 "Authentication failed during {} due to invalid credentials with SASL mechanism {}",
                 self.purpose,
                 self.mechanism.name()
             ),
-            why: why.to_owned(),
+            reason: reason.to_owned(),
             user: user.map(str::to_owned),
         }
     }
 }
 
-fn expect_himself(acts_as: &str, user: &str) -> Result<(), Refusal> {
-    let is_himself = acts_as.is_empty() || acts_as == user;
-    is_himself.then_some(()).ok_or_else(|| Refusal {
-        told: NOT_HIM.to_owned(),
-        why: format!("he wants to act as {}", acts_as.escape_debug()),
+fn check_authzid(authzid: &str, user: &str) -> Result<(), Refusal> {
+    let is_same_user = authzid.is_empty() || authzid == user;
+    is_same_user.then_some(()).ok_or_else(|| Refusal {
+        client_message: AUTHZID_MISMATCH.to_owned(),
+        reason: format!("he wants to act as {}", authzid.escape_debug()),
         user: Some(user.to_owned()),
     })
 }
 
-fn expect_bearer(acts_as: &str, user: &str) -> Result<(), Refusal> {
-    let is_himself = acts_as.is_empty() || acts_as == user;
-    is_himself.then_some(()).ok_or_else(|| Refusal {
-        told: format!(
-            "Authentication failed: Client requested an authorization id ({acts_as}) that is different from the token's \
+fn check_token_authzid(authzid: &str, user: &str) -> Result<(), Refusal> {
+    let is_same_user = authzid.is_empty() || authzid == user;
+    is_same_user.then_some(()).ok_or_else(|| Refusal {
+        client_message: format!(
+            "Authentication failed: Client requested an authorization id ({authzid}) that is different from the token's \
              principal name ({user})"
         ),
-        why: format!("he wants to act as {}", acts_as.escape_debug()),
+        reason: format!("he wants to act as {}", authzid.escape_debug()),
         user: Some(user.to_owned()),
     })
 }
 
-fn logged_in(last: Vec<u8>, user: &str) -> Answer {
-    let him = LoggedIn {
+fn authenticated_step(final_message: Vec<u8>, user: &str) -> SaslStep {
+    let authenticated = AuthenticatedUser {
         principal: Principal::user(user),
-        ends: None,
+        expires_at: None,
     };
-    Answer::LoggedIn(last, him)
+    SaslStep::Authenticated(final_message, authenticated)
 }

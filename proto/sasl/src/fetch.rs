@@ -8,19 +8,19 @@ use metadata::config::{Secret, TlsSettings};
 
 /// Something to be fetched.
 #[derive(Debug, Clone)]
-pub struct Wanted {
+pub struct FetchTarget {
     /// `file:`, `http:` or `https:`.
     pub url: String,
     /// Whom an `https:` address must be.
     pub tls: Option<TlsSettings>,
     /// What stands behind `Authorization: Basic`, where that is sent.
-    pub basic: Option<Secret>,
+    pub basic_auth: Option<Secret>,
     /// What is posted as a form; `None` only asks for what is there.
     pub form: Option<String>,
 }
 
 /// What came, or why nothing did, in words.
-pub type Fetched = Result<Bytes, String>;
+pub type FetchResult = Result<Bytes, String>;
 
 /// Fetches.
-pub type Fetch = Arc<dyn Fn(Wanted) -> BoxFuture<'static, Fetched> + Send + Sync>;
+pub type FetchFn = Arc<dyn Fn(FetchTarget) -> BoxFuture<'static, FetchResult> + Send + Sync>;

@@ -11,99 +11,105 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use crate::fetch::{Fetch, Wanted};
-use crate::key_set::KeySet;
+use crate::fetch::{FetchFn, FetchTarget};
+use crate::key_set::Jwks;
 
 /// Whoever shows a token of an unknown key hurries the next fetch on; he cannot bring it closer than this to the last one.
-const HURRIED_MIN: Duration = Duration::from_secs(10);
+const MIN_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 /// Whatever was configured, nobody is asked more often.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
+const MIN_DELAY: Duration = Duration::from_millis(100);
 
 /// The keys, or why there are none yet.
-type Held = Result<Arc<KeySet>, String>;
+type JwksState = Result<Arc<Jwks>, String>;
 
 /// Fetches keys for as long as it is there.
 #[derive(Debug)]
-pub(crate) struct Keeper {
-    held: watch::Receiver<Held>,
-    hurry: Arc<Notify>,
-    _fetching: JoinSet<()>,
+#[doc(alias = "RefreshingHttpsJwks")]
+pub(crate) struct JwksRefresher {
+    state: watch::Receiver<JwksState>,
+    request_refresh: Arc<Notify>,
+    _task: JoinSet<()>,
 }
 
-impl Keeper {
+impl JwksRefresher {
     /// Begins to fetch. Must be called where tokio runs.
-    pub(crate) fn new(settings: &JwtSettings, fetch: &Fetch) -> Keeper {
-        let (into, held) = watch::channel(Err("the keys have not come yet".to_owned()));
-        let hurry = Arc::new(Notify::new());
-        let mut fetching = JoinSet::new();
-        fetching.spawn(keep(
-            into,
-            Arc::clone(&hurry),
+    pub(crate) fn new(settings: &JwtSettings, fetch: &FetchFn) -> JwksRefresher {
+        let (sender, state) = watch::channel(Err("the keys have not come yet".to_owned()));
+        let refresh_requested = Arc::new(Notify::new());
+        let mut task = JoinSet::new();
+        task.spawn(refresh_loop(
+            sender,
+            Arc::clone(&refresh_requested),
             settings.clone(),
             Arc::clone(fetch),
         ));
-        Keeper {
-            held,
-            hurry,
-            _fetching: fetching,
+        JwksRefresher {
+            state,
+            request_refresh: refresh_requested,
+            _task: task,
         }
     }
 
     /// The keys as they are now.
-    pub(crate) fn keys(&self) -> Held {
-        self.held.borrow().clone()
+    pub(crate) fn keys(&self) -> JwksState {
+        self.state.borrow().clone()
     }
 
     /// Has them fetched soon, since there may be new ones.
-    pub(crate) fn hurry(&self) {
-        self.hurry.notify_one();
+    pub(crate) fn request_refresh(&self) {
+        self.request_refresh.notify_one();
     }
 }
 
-async fn keep(into: watch::Sender<Held>, hurry: Arc<Notify>, settings: JwtSettings, fetch: Fetch) {
-    let wanted = Wanted {
+async fn refresh_loop(
+    sender: watch::Sender<JwksState>,
+    refresh_requested: Arc<Notify>,
+    settings: JwtSettings,
+    fetch: FetchFn,
+) {
+    let target = FetchTarget {
         url: settings.jwks_url.clone(),
         tls: settings.tls.clone(),
-        basic: None,
+        basic_auth: None,
         form: None,
     };
     let (first_backoff, backoff_max) = settings.retry_backoff;
     let mut backoff = first_backoff;
-    let mut is_broken = false;
+    let mut is_failing = false;
     loop {
-        let fetched = fetch(wanted.clone()).await;
-        let pause = match fetched.and_then(|json| KeySet::read(&json)) {
+        let fetched = fetch(target.clone()).await;
+        let delay = match fetched.and_then(|json| Jwks::parse(&json)) {
             Ok(keys) => {
-                if is_broken {
-                    info!(url = wanted.url, "the keys for tokens come again");
+                if is_failing {
+                    info!(url = target.url, "the keys for tokens come again");
                 }
-                (is_broken, backoff) = (false, first_backoff);
-                let _before = into.send_replace(Ok(Arc::new(keys)));
+                (is_failing, backoff) = (false, first_backoff);
+                let _before = sender.send_replace(Ok(Arc::new(keys)));
                 settings.refresh
             }
             Err(why) => {
                 // Once: it is tried again and again.
-                if !is_broken {
-                    warn!(url = wanted.url, why, "the keys for tokens cannot be fetched");
+                if !is_failing {
+                    warn!(url = target.url, why, "the keys for tokens cannot be fetched");
                 }
-                is_broken = true;
-                into.send_if_modified(|held| {
-                    let has_none = held.is_err();
+                is_failing = true;
+                sender.send_if_modified(|state| {
+                    let has_none = state.is_err();
                     if has_none {
-                        *held = Err(format!("the keys for tokens cannot be fetched: {why}"));
+                        *state = Err(format!("the keys for tokens cannot be fetched: {why}"));
                     }
                     has_none
                 });
-                let pause = backoff;
+                let delay = backoff;
                 backoff = (backoff * 2).min(backoff_max);
-                pause
+                delay
             }
         };
-        let pause = pause.max(PAUSE_MIN);
-        let unhurried = pause.min(HURRIED_MIN);
-        sleep(unhurried).await;
+        let delay = delay.max(MIN_DELAY);
+        let min_delay = delay.min(MIN_REFRESH_INTERVAL);
+        sleep(min_delay).await;
         // It does not matter which of the two ended it.
-        let _ = timeout(pause - unhurried, hurry.notified()).await;
+        let _ = timeout(delay - min_delay, refresh_requested.notified()).await;
     }
 }
 
@@ -136,57 +142,57 @@ mod tests {
     }
 
     /// An issuer that answers only where `answers` says so, and the number of times that it was asked.
-    fn issuer(answers: fn(u32) -> bool) -> (Fetch, Arc<AtomicU32>) {
-        let asked = Arc::new(AtomicU32::new(0));
-        let count = Arc::clone(&asked);
-        let fetch: Fetch = Arc::new(move |_| {
-            let is_there = answers(count.fetch_add(1, Ordering::Relaxed));
-            let answer = is_there.then(|| Bytes::from_static(KEYS.as_bytes()));
-            async move { answer.ok_or_else(|| "nobody is there".to_owned()) }.boxed()
+    fn issuer(responds: fn(u32) -> bool) -> (FetchFn, Arc<AtomicU32>) {
+        let request_count = Arc::new(AtomicU32::new(0));
+        let count = Arc::clone(&request_count);
+        let fetch: FetchFn = Arc::new(move |_| {
+            let is_up = responds(count.fetch_add(1, Ordering::Relaxed));
+            let response = is_up.then(|| Bytes::from_static(KEYS.as_bytes()));
+            async move { response.ok_or_else(|| "nobody is there".to_owned()) }.boxed()
         });
-        (fetch, asked)
+        (fetch, request_count)
     }
 
     #[tokio::test(start_paused = true)]
     async fn many_logins_with_an_unknown_key_cause_one_fetch() {
-        let (fetch, asked) = issuer(|_| true);
-        let keeper = Keeper::new(&settings(), &fetch);
+        let (fetch, request_count) = issuer(|_| true);
+        let refresher = JwksRefresher::new(&settings(), &fetch);
         let began = Instant::now();
-        let mut held = keeper.held.clone();
-        held.changed().await.unwrap();
-        assert_eq!(asked.load(Ordering::Relaxed), 1);
+        let mut state = refresher.state.clone();
+        state.changed().await.unwrap();
+        assert_eq!(request_count.load(Ordering::Relaxed), 1);
 
-        (0..1_000).for_each(|_| keeper.hurry());
-        held.changed().await.unwrap();
-        assert_eq!(began.elapsed().as_secs(), HURRIED_MIN.as_secs());
-        held.changed().await.unwrap();
-        assert_eq!(began.elapsed().as_secs(), (HURRIED_MIN + HOUR).as_secs());
-        assert_eq!(asked.load(Ordering::Relaxed), 3);
+        (0..1_000).for_each(|_| refresher.request_refresh());
+        state.changed().await.unwrap();
+        assert_eq!(began.elapsed().as_secs(), MIN_REFRESH_INTERVAL.as_secs());
+        state.changed().await.unwrap();
+        assert_eq!(began.elapsed().as_secs(), (MIN_REFRESH_INTERVAL + HOUR).as_secs());
+        assert_eq!(request_count.load(Ordering::Relaxed), 3);
     }
 
     #[tokio::test(start_paused = true)]
     async fn keys_stay_while_their_issuer_is_away() {
-        let (fetch, asked) = issuer(|count| count == 2 || count > 6);
-        let keeper = Keeper::new(&settings(), &fetch);
-        let (began, mut held) = (Instant::now(), keeper.held.clone());
-        held.changed().await.unwrap();
-        assert!(keeper.keys().unwrap_err().contains("nobody is there"));
-        held.wait_for(Held::is_ok).await.unwrap();
+        let (fetch, request_count) = issuer(|count| count == 2 || count > 6);
+        let refresher = JwksRefresher::new(&settings(), &fetch);
+        let (began, mut state) = (Instant::now(), refresher.state.clone());
+        state.changed().await.unwrap();
+        assert!(refresher.keys().unwrap_err().contains("nobody is there"));
+        state.wait_for(JwksState::is_ok).await.unwrap();
         assert_eq!(began.elapsed().as_secs(), 1 + 2);
 
-        held.changed().await.unwrap();
-        assert_eq!(asked.load(Ordering::Relaxed), 8);
+        state.changed().await.unwrap();
+        assert_eq!(request_count.load(Ordering::Relaxed), 8);
         assert_eq!(began.elapsed().as_secs(), 3 + HOUR.as_secs() + 1 + 2 + 4 + 4);
-        assert!(keeper.keys().is_ok());
+        assert!(refresher.keys().is_ok());
     }
 
     #[tokio::test(start_paused = true)]
     async fn nobody_fetches_for_a_keeper_that_is_gone() {
         let (fetch, _) = issuer(|_| true);
-        let keeper = Keeper::new(&settings(), &fetch);
-        let mut held = keeper.held.clone();
-        held.changed().await.unwrap();
-        drop(keeper);
-        assert!(held.changed().await.is_err());
+        let refresher = JwksRefresher::new(&settings(), &fetch);
+        let mut state = refresher.state.clone();
+        state.changed().await.unwrap();
+        drop(refresher);
+        assert!(state.changed().await.is_err());
     }
 }

@@ -10,58 +10,58 @@ use serde_json::Value;
 
 /// Public keys.
 #[derive(Clone, Default)]
-pub(crate) struct KeySet(Vec<Key>);
+pub(crate) struct Jwks(Vec<VerificationKey>);
 
 #[derive(Clone)]
-struct Key {
+struct VerificationKey {
     id: Option<String>,
     /// The only algorithm that it is for, where it has one.
     algorithm: Option<KeyAlgorithm>,
     key: DecodingKey,
 }
 
-impl fmt::Debug for KeySet {
+impl fmt::Debug for Jwks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.0.iter().map(|key| &key.id)).finish()
     }
 }
 
-impl KeySet {
+impl Jwks {
     /// Reads a set. Keys of kinds that are not known are left out, and so are secrets: others may use them.
     ///
     /// # Errors
     /// When it is none, or has no key that can check a signature.
-    pub(crate) fn read(json: &[u8]) -> Result<KeySet, String> {
+    pub(crate) fn parse(json: &[u8]) -> Result<Jwks, String> {
         let set: Value = serde_json::from_slice(json).map_err(|error| format!("no JSON came: {error}"))?;
         let listed = set.get("keys").and_then(Value::as_array);
         let listed = listed.ok_or("what came has no list of keys")?;
-        let keys: Vec<Key> = listed.iter().filter_map(read_key).collect();
+        let keys: Vec<VerificationKey> = listed.iter().filter_map(parse_key).collect();
         match keys.is_empty() {
             true => Err("none of the keys that came can check a signature".to_owned()),
-            false => Ok(KeySet(keys)),
+            false => Ok(Jwks(keys)),
         }
     }
 
     /// The keys that may have signed a token; all of a kind where it does not name one.
-    pub(crate) fn fitting(&self, header: &Header) -> impl Iterator<Item = &DecodingKey> {
+    pub(crate) fn candidate_keys(&self, header: &Header) -> impl Iterator<Item = &DecodingKey> {
         let algorithm = KeyAlgorithm::from(header.alg);
-        let fitting = self.0.iter().filter(move |key| {
+        let candidates = self.0.iter().filter(move |key| {
             key.key.family() == header.alg.family()
                 && (header.kid.is_none() || key.id == header.kid)
                 && key.algorithm.is_none_or(|only| only == algorithm)
         });
-        fitting.map(|key| &key.key)
+        candidates.map(|key| &key.key)
     }
 }
 
-fn read_key(json: &Value) -> Option<Key> {
-    let read: Jwk = serde_json::from_value(json.clone()).ok()?;
-    let key = DecodingKey::from_jwk(&read).ok()?;
-    let is_for_signatures = !matches!(read.common.public_key_use, Some(PublicKeyUse::Encryption));
+fn parse_key(json: &Value) -> Option<VerificationKey> {
+    let jwk: Jwk = serde_json::from_value(json.clone()).ok()?;
+    let key = DecodingKey::from_jwk(&jwk).ok()?;
+    let is_for_signatures = !matches!(jwk.common.public_key_use, Some(PublicKeyUse::Encryption));
     let is_public = key.family() != AlgorithmFamily::Hmac;
-    (is_for_signatures && is_public).then_some(Key {
-        id: read.common.key_id,
-        algorithm: read.common.key_algorithm,
+    (is_for_signatures && is_public).then_some(VerificationKey {
+        id: jwk.common.key_id,
+        algorithm: jwk.common.key_algorithm,
         key,
     })
 }

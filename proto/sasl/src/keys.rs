@@ -15,7 +15,7 @@ const TEXT_BYTES: usize = 50;
 const TEXT_ALPHABET: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
 
 /// What is kept of a password. An empty `salt` is taken; iterations below one count as one.
-pub fn credential(
+pub fn derive_credential(
     password: &str,
     salt: &[u8],
     iterations: i32,
@@ -39,8 +39,8 @@ pub fn scram_keys(mechanism: ScramMechanism, salted_password: &[u8]) -> (Bytes, 
 }
 
 /// A new salt: 25 characters, as Kafka's tools make them, so that nobody can tell by whom a user was made.
-pub fn salt(entropy: &dyn Entropy) -> Bytes {
-    random_text(entropy).into()
+pub fn generate_salt(entropy: &dyn Entropy) -> Bytes {
+    random_string(entropy).into()
 }
 
 /// The client's key, which proves that one knows the password.
@@ -56,7 +56,7 @@ pub(crate) fn salted_password(
     iterations: i32,
 ) -> Vec<u8> {
     let rounds = u32::try_from(iterations).unwrap_or_default().max(1);
-    let mut salted = vec![0; hash_bytes(mechanism)];
+    let mut salted = vec![0; digest_len(mechanism)];
     match mechanism {
         ScramMechanism::Sha256 => {
             pbkdf2::pbkdf2_hmac::<Sha256>(password.as_bytes(), salt, rounds, &mut salted);
@@ -68,10 +68,10 @@ pub(crate) fn salted_password(
     salted
 }
 
-pub(crate) fn hash(mechanism: ScramMechanism, of: &[u8]) -> Vec<u8> {
+pub(crate) fn hash(mechanism: ScramMechanism, data: &[u8]) -> Vec<u8> {
     match mechanism {
-        ScramMechanism::Sha256 => Sha256::digest(of).to_vec(),
-        ScramMechanism::Sha512 => Sha512::digest(of).to_vec(),
+        ScramMechanism::Sha256 => Sha256::digest(data).to_vec(),
+        ScramMechanism::Sha512 => Sha512::digest(data).to_vec(),
     }
 }
 
@@ -95,30 +95,30 @@ pub(crate) fn xor(one: &[u8], other: &[u8]) -> Vec<u8> {
 }
 
 /// Whether two secrets are the same. How long it takes tells nothing of either, not even how long it is.
-pub(crate) fn is_same(one: &[u8], other: &[u8]) -> bool {
+pub(crate) fn constant_time_eq(one: &[u8], other: &[u8]) -> bool {
     let (one, other) = (Sha256::digest(one), Sha256::digest(other));
     bool::from(one.ct_eq(&other))
 }
 
 /// 129 random bits as digits and small letters.
-pub(crate) fn random_text(entropy: &dyn Entropy) -> String {
+pub(crate) fn random_string(entropy: &dyn Entropy) -> String {
     let mut random = [0; TEXT_BYTES];
     entropy.fill(&mut random);
-    text_of(&random)
+    to_base36(&random)
 }
 
 /// What an unknown user is asked to log in with, so that he is not told apart from a known one: always the same for a name.
-pub(crate) fn decoy(mechanism: ScramMechanism, secret: &[u8], user: &str) -> ScramCredential {
+pub(crate) fn decoy_credential(mechanism: ScramMechanism, secret: &[u8], user: &str) -> ScramCredential {
     let random = hmac(ScramMechanism::Sha512, secret, user.as_bytes());
     ScramCredential {
-        salt: text_of(&random[..TEXT_BYTES]).into(),
+        salt: to_base36(&random[..TEXT_BYTES]).into(),
         stored_key: hash(mechanism, &random).into(),
         server_key: hash(mechanism, secret).into(),
         iterations: ITERATIONS_MIN,
     }
 }
 
-fn text_of(random: &[u8]) -> String {
+fn to_base36(random: &[u8]) -> String {
     let characters = random.chunks_exact(2).map(|pair| {
         let number = usize::from(u16::from_le_bytes([pair[0], pair[1]]));
         char::from(TEXT_ALPHABET[number % TEXT_ALPHABET.len()])
@@ -126,7 +126,7 @@ fn text_of(random: &[u8]) -> String {
     characters.collect()
 }
 
-const fn hash_bytes(mechanism: ScramMechanism) -> usize {
+const fn digest_len(mechanism: ScramMechanism) -> usize {
     match mechanism {
         ScramMechanism::Sha256 => 32,
         ScramMechanism::Sha512 => 64,

@@ -8,46 +8,47 @@ use host::{Entropy as _, OsEntropy, WallMs};
 use metadata::access::{ScramCredential, ScramMechanism};
 use metadata::config::{JwtSettings, SaslMechanism, SaslServerSettings};
 
-use crate::fetch::Fetch;
-use crate::keeper::Keeper;
-use crate::tokens::{Bad, Bearer};
+use crate::fetch::FetchFn;
+use crate::keeper::JwksRefresher;
+use crate::tokens::{TokenError, ValidatedToken};
 use crate::{SaslError, keys, tokens};
 
 /// Where credentials are found that a cluster keeps.
-pub trait Credentials: Send + Sync {
+pub trait CredentialProvider: Send + Sync {
     /// That of a user, as it is now.
     fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential>;
 }
 
 /// All of it.
-pub(crate) struct Known {
+#[doc(alias = "CredentialCache")]
+pub(crate) struct CredentialStore {
     pub(crate) settings: SaslServerSettings,
-    credentials: Arc<dyn Credentials>,
+    credentials: Arc<dyn CredentialProvider>,
     /// Behind what unknown users are asked.
-    secret: [u8; 32],
-    tokens: Option<(JwtSettings, Keeper)>,
+    decoy_secret: [u8; 32],
+    oauth: Option<(JwtSettings, JwksRefresher)>,
 }
 
-impl Known {
+impl CredentialStore {
     /// Gets ready. Keys are fetched from now on.
     pub(crate) fn open(
         settings: &SaslServerSettings,
-        credentials: Arc<dyn Credentials>,
-        fetch: &Fetch,
-    ) -> Result<Known, SaslError> {
-        let takes_tokens = settings.mechanisms.contains(&SaslMechanism::OauthBearer);
-        if takes_tokens && settings.oauth.is_none() {
-            let why = "OAUTHBEARER is enabled without sasl.oauthbearer.jwks.endpoint.url";
-            return Err(SaslError(why.to_owned()));
+        credentials: Arc<dyn CredentialProvider>,
+        fetch: &FetchFn,
+    ) -> Result<CredentialStore, SaslError> {
+        let is_oauth_enabled = settings.mechanisms.contains(&SaslMechanism::OauthBearer);
+        if is_oauth_enabled && settings.oauth.is_none() {
+            let reason = "OAUTHBEARER is enabled without sasl.oauthbearer.jwks.endpoint.url";
+            return Err(SaslError(reason.to_owned()));
         }
-        let tokens = settings.oauth.as_ref().filter(|_| takes_tokens);
+        let tokens = settings.oauth.as_ref().filter(|_| is_oauth_enabled);
         let mut secret = [0; 32];
         OsEntropy.fill(&mut secret);
-        Ok(Known {
+        Ok(CredentialStore {
             settings: settings.clone(),
             credentials,
-            secret,
-            tokens: tokens.map(|tokens| (tokens.clone(), Keeper::new(tokens, fetch))),
+            decoy_secret: secret,
+            oauth: tokens.map(|tokens| (tokens.clone(), JwksRefresher::new(tokens, fetch))),
         })
     }
 
@@ -55,7 +56,7 @@ impl Known {
     pub(crate) fn scram(&self, user: &str, mechanism: ScramMechanism) -> (ScramCredential, bool) {
         match self.credentials.scram(user, mechanism) {
             Some(credential) => (credential, true),
-            None => (keys::decoy(mechanism, &self.secret, user), false),
+            None => (keys::decoy_credential(mechanism, &self.decoy_secret, user), false),
         }
     }
 
@@ -63,16 +64,16 @@ impl Known {
     ///
     /// # Errors
     /// Why it is not good.
-    pub(crate) fn bearer(&self, token: &str, now: WallMs) -> Result<Bearer, Bad> {
-        let (settings, keeper) = self
-            .tokens
+    pub(crate) fn validate_token(&self, token: &str, now: WallMs) -> Result<ValidatedToken, TokenError> {
+        let (settings, refresher) = self
+            .oauth
             .as_ref()
-            .ok_or_else(|| Bad::because("no tokens are taken"))?;
-        let keys = keeper.keys().map_err(Bad::because)?;
-        let judged = tokens::judge(token, &keys, settings, now);
-        if judged.as_ref().is_err_and(|bad| bad.unknown_key) {
-            keeper.hurry();
+            .ok_or_else(|| TokenError::new("no tokens are taken"))?;
+        let keys = refresher.keys().map_err(TokenError::new)?;
+        let result = tokens::validate(token, &keys, settings, now);
+        if result.as_ref().is_err_and(|error| error.unknown_key) {
+            refresher.request_refresh();
         }
-        judged
+        result
     }
 }

@@ -19,13 +19,13 @@ mod server;
 mod token_source;
 mod tokens;
 
-pub use answer::{Answer, LoggedIn, Refusal};
-pub use exchange::Exchange;
-pub use fetch::{Fetch, Fetched, Wanted};
-pub use keys::{credential, salt, scram_keys};
-pub use known::Credentials;
-pub use login::{Login, LoginExchange};
-pub use server::Server;
+pub use answer::{AuthenticatedUser, Refusal, SaslStep};
+pub use exchange::ServerExchange;
+pub use fetch::{FetchFn, FetchResult, FetchTarget};
+pub use keys::{derive_credential, generate_salt, scram_keys};
+pub use known::CredentialProvider;
+pub use login::{ClientExchange, SaslClient};
+pub use server::SaslServer;
 
 /// What is wrong with settings, or with the other end; the text is for people and holds no secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

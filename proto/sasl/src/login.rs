@@ -6,51 +6,58 @@ use std::sync::Arc;
 use host::{OsClock, OsEntropy};
 use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
 
-use crate::fetch::Fetch;
-use crate::keys::random_text;
-use crate::scram::{Password, Proving};
-use crate::token_source::Tokens;
+use crate::fetch::FetchFn;
+use crate::keys::random_string;
+use crate::scram::{SaltedPasswordCache, ScramClient};
+use crate::token_source::TokenProvider;
 use crate::{SaslError, bearer, plain};
 
 /// Logs in wherever it is wanted, always as the same one.
-pub struct Login {
+#[doc(alias = "SaslClientAuthenticator")]
+pub struct SaslClient {
     mechanism: SaslMechanism,
-    with: With,
+    credentials: ClientCredentials,
 }
 
-enum With {
-    Plain { user: String, password: Secret },
-    Scram { user: String, password: Arc<Password> },
-    Token(Box<Tokens>),
+enum ClientCredentials {
+    Plain {
+        user: String,
+        password: Secret,
+    },
+    Scram {
+        user: String,
+        password: Arc<SaltedPasswordCache>,
+    },
+    Token(Box<TokenProvider>),
 }
 
-impl fmt::Debug for Login {
+impl fmt::Debug for SaslClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Login")
+        f.debug_struct("SaslClient")
             .field("mechanism", &self.mechanism)
             .finish_non_exhaustive()
     }
 }
 
-impl Login {
+impl SaslClient {
     /// Gets ready.
-    pub fn open(settings: &SaslClientSettings, fetch: &Fetch) -> Arc<Login> {
-        let with = match settings.credentials.clone() {
+    pub fn open(settings: &SaslClientSettings, fetch: &FetchFn) -> Arc<SaslClient> {
+        let credentials = match settings.credentials.clone() {
             SaslCredentials::Password { user, password } => match settings.mechanism {
-                SaslMechanism::Scram(mechanism) => With::Scram {
+                SaslMechanism::Scram(mechanism) => ClientCredentials::Scram {
                     user,
-                    password: Password::new(mechanism, &password),
+                    password: SaltedPasswordCache::new(mechanism, &password),
                 },
-                _ => With::Plain { user, password },
+                _ => ClientCredentials::Plain { user, password },
             },
             SaslCredentials::Token(source) => {
-                let tokens = Tokens::new(&source, fetch, Arc::new(OsClock::new()));
-                With::Token(Box::new(tokens))
+                let tokens = TokenProvider::new(&source, fetch, Arc::new(OsClock::new()));
+                ClientCredentials::Token(Box::new(tokens))
             }
         };
-        Arc::new(Login {
+        Arc::new(SaslClient {
             mechanism: settings.mechanism,
-            with,
+            credentials,
         })
     }
 
@@ -63,67 +70,67 @@ impl Login {
     ///
     /// # Errors
     /// Why there is none, as when no token can be fetched.
-    pub async fn begin(&self) -> Result<(LoginExchange, Vec<u8>), SaslError> {
-        match (&self.with, self.mechanism) {
-            (With::Plain { user, password }, SaslMechanism::Plain) => {
-                let first = plain::write(user, password.reveal());
-                Ok((LoginExchange(Step::Password), first))
+    pub async fn start(&self) -> Result<(ClientExchange, Vec<u8>), SaslError> {
+        match (&self.credentials, self.mechanism) {
+            (ClientCredentials::Plain { user, password }, SaslMechanism::Plain) => {
+                let first = plain::encode(user, password.reveal());
+                Ok((ClientExchange(ExchangeState::PasswordSent), first))
             }
-            (With::Scram { user, password }, SaslMechanism::Scram(_)) => {
-                let proving = Proving::new(user, password, random_text(&OsEntropy));
-                let first = proving.first();
-                Ok((LoginExchange(Step::Scram(Box::new(proving))), first))
+            (ClientCredentials::Scram { user, password }, SaslMechanism::Scram(_)) => {
+                let scram = ScramClient::new(user, password, random_string(&OsEntropy));
+                let first = scram.client_first();
+                Ok((ClientExchange(ExchangeState::Scram(Box::new(scram))), first))
             }
-            (With::Token(tokens), SaslMechanism::OauthBearer) => {
+            (ClientCredentials::Token(tokens), SaslMechanism::OauthBearer) => {
                 let token = tokens.token().await.map_err(SaslError)?;
-                let first = bearer::write(token.reveal());
-                Ok((LoginExchange(Step::Token), first))
+                let first = bearer::encode(token.reveal());
+                Ok((ClientExchange(ExchangeState::TokenSent), first))
             }
             _ => {
-                let why = format!("{} does not take what there is to log in with", self.mechanism());
-                Err(SaslError(why))
+                let reason = format!("{} does not take what there is to log in with", self.mechanism());
+                Err(SaslError(reason))
             }
         }
     }
 }
 
 /// One login, token by token.
-pub struct LoginExchange(Step);
+pub struct ClientExchange(ExchangeState);
 
-enum Step {
+enum ExchangeState {
     /// It was shown.
-    Password,
-    Scram(Box<Proving>),
+    PasswordSent,
+    Scram(Box<ScramClient>),
     /// It was shown.
-    Token,
+    TokenSent,
     /// It was refused, for this reason.
-    Refused(String),
+    Rejected(String),
 }
 
-impl fmt::Debug for LoginExchange {
+impl fmt::Debug for ClientExchange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("LoginExchange").finish_non_exhaustive()
+        f.debug_struct("ClientExchange").finish_non_exhaustive()
     }
 }
 
-impl LoginExchange {
+impl ClientExchange {
     /// Takes an answer of the other end; gives the next token to be sent, or nothing when he is in. Whoever is told by the other
     /// end that the login is done must still hand in what came with it: only then is it known who that other end is.
     ///
     /// # Errors
     /// When the other end is not who it should be, or refuses.
-    pub fn answer(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, SaslError> {
+    pub fn evaluate_challenge(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, SaslError> {
         match &mut self.0 {
-            Step::Password => Ok(None),
-            Step::Scram(proving) => proving.answer(challenge).map_err(SaslError),
-            Step::Token if challenge.is_empty() => Ok(None),
+            ExchangeState::PasswordSent => Ok(None),
+            ExchangeState::Scram(scram) => scram.evaluate_challenge(challenge).map_err(SaslError),
+            ExchangeState::TokenSent if challenge.is_empty() => Ok(None),
             // The reason comes first; the refusal itself follows when it was taken note of.
-            Step::Token => {
-                let why = String::from_utf8_lossy(challenge).escape_debug().to_string();
-                self.0 = Step::Refused(why);
-                Ok(Some(bearer::UNDERSTOOD.to_vec()))
+            ExchangeState::TokenSent => {
+                let reason = String::from_utf8_lossy(challenge).escape_debug().to_string();
+                self.0 = ExchangeState::Rejected(reason);
+                Ok(Some(bearer::ERROR_ACK.to_vec()))
             }
-            Step::Refused(why) => Err(SaslError(format!("the token is refused: {why}"))),
+            ExchangeState::Rejected(reason) => Err(SaslError(format!("the token is refused: {reason}"))),
         }
     }
 }

@@ -4,9 +4,9 @@
 
 /// What somebody says of himself.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Said<'a> {
+pub(crate) struct PlainMessage<'a> {
     /// As whom he wants to act; empty where it is himself.
-    pub(crate) acts_as: &'a str,
+    pub(crate) authzid: &'a str,
     pub(crate) user: &'a str,
     pub(crate) password: &'a str,
 }
@@ -15,10 +15,10 @@ pub(crate) struct Said<'a> {
 ///
 /// # Errors
 /// What is wrong with it.
-pub(crate) fn read(token: &[u8]) -> Result<Said<'_>, &'static str> {
+pub(crate) fn parse(token: &[u8]) -> Result<PlainMessage<'_>, &'static str> {
     let text = std::str::from_utf8(token).map_err(|_| "the token is no UTF-8")?;
     let mut parts = text.split('\0');
-    let (Some(acts_as), Some(user), Some(password), None) =
+    let (Some(authzid), Some(user), Some(password), None) =
         (parts.next(), parts.next(), parts.next(), parts.next())
     else {
         return Err("the token does not have three parts");
@@ -29,14 +29,14 @@ pub(crate) fn read(token: &[u8]) -> Result<Said<'_>, &'static str> {
     if password.is_empty() {
         return Err("no password was given");
     }
-    Ok(Said {
-        acts_as,
+    Ok(PlainMessage {
+        authzid,
         user,
         password,
     })
 }
 
 /// Writes it, for a user who acts as himself.
-pub(crate) fn write(user: &str, password: &str) -> Vec<u8> {
+pub(crate) fn encode(user: &str, password: &str) -> Vec<u8> {
     format!("\0{user}\0{password}").into_bytes()
 }

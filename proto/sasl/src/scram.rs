@@ -7,10 +7,10 @@ mod messages;
 mod password;
 mod server;
 
-pub(crate) use client::Proving;
-pub(crate) use messages::read_client_first;
-pub(crate) use password::Password;
-pub(crate) use server::Challenge;
+pub(crate) use client::ScramClient;
+pub(crate) use messages::parse_client_first;
+pub(crate) use password::SaltedPasswordCache;
+pub(crate) use server::ScramServer;
 
 #[cfg(test)]
 mod tests;

@@ -8,22 +8,22 @@ use std::sync::Arc;
 use metadata::config::{SaslMechanism, SaslServerSettings};
 
 use crate::SaslError;
-use crate::exchange::Exchange;
-use crate::fetch::Fetch;
-use crate::known::{Credentials, Known};
+use crate::exchange::ServerExchange;
+use crate::fetch::FetchFn;
+use crate::known::{CredentialProvider, CredentialStore};
 
 /// Has callers log in.
-pub struct Server(Arc<Known>);
+pub struct SaslServer(Arc<CredentialStore>);
 
-impl fmt::Debug for Server {
+impl fmt::Debug for SaslServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Server")
+        f.debug_struct("SaslServer")
             .field("mechanisms", &self.0.settings.mechanisms)
             .finish_non_exhaustive()
     }
 }
 
-impl Server {
+impl SaslServer {
     /// Gets ready. Keys for tokens are fetched from now on, so it must be called where tokio runs. As long as none have come,
     /// nobody logs in by a token.
     ///
@@ -31,11 +31,11 @@ impl Server {
     /// When OAUTHBEARER is enabled and nothing says how tokens are checked.
     pub fn open(
         settings: &SaslServerSettings,
-        credentials: Arc<dyn Credentials>,
-        fetch: &Fetch,
-    ) -> Result<Arc<Server>, SaslError> {
-        let known = Known::open(settings, credentials, fetch)?;
-        Ok(Arc::new(Server(Arc::new(known))))
+        credentials: Arc<dyn CredentialProvider>,
+        fetch: &FetchFn,
+    ) -> Result<Arc<SaslServer>, SaslError> {
+        let store = CredentialStore::open(settings, credentials, fetch)?;
+        Ok(Arc::new(SaslServer(Arc::new(store))))
     }
 
     /// What it was told.
@@ -44,18 +44,18 @@ impl Server {
     }
 
     /// Begins with somebody who has chosen a mechanism; `None` where it is not enabled.
-    pub fn begin(&self, mechanism: &str) -> Option<Exchange> {
-        self.begin_for(mechanism, "authentication")
+    pub fn start(&self, mechanism: &str) -> Option<ServerExchange> {
+        self.start_exchange(mechanism, "authentication")
     }
 
     /// The same with somebody who is in, and renews his login.
-    pub fn begin_again(&self, mechanism: &str) -> Option<Exchange> {
-        self.begin_for(mechanism, "re-authentication")
+    pub fn start_reauthentication(&self, mechanism: &str) -> Option<ServerExchange> {
+        self.start_exchange(mechanism, "re-authentication")
     }
 
-    fn begin_for(&self, mechanism: &str, purpose: &'static str) -> Option<Exchange> {
+    fn start_exchange(&self, mechanism: &str, purpose: &'static str) -> Option<ServerExchange> {
         let mechanism = SaslMechanism::from_name(mechanism)?;
         let is_enabled = self.0.settings.mechanisms.contains(&mechanism);
-        is_enabled.then(|| Exchange::new(Arc::clone(&self.0), mechanism, purpose))
+        is_enabled.then(|| ServerExchange::new(Arc::clone(&self.0), mechanism, purpose))
     }
 }

@@ -13,53 +13,53 @@ use serde_json::Value;
 use tokio::sync::Mutex;
 use tracing::warn;
 
-use crate::fetch::{Fetch, Wanted};
+use crate::fetch::{FetchFn, FetchTarget};
 use crate::tokens;
 
 /// What a form has as it is.
-const FORM: &AsciiSet = &NON_ALPHANUMERIC
+const FORM_ENCODE_SET: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'_')
     .remove(b'.')
     .remove(b'*');
 
 /// Gives tokens, and asks for a new one when four fifths of the last one's time are over.
-pub(crate) struct Tokens {
-    wanted: Wanted,
-    fetch: Fetch,
+pub(crate) struct TokenProvider {
+    target: FetchTarget,
+    fetch: FetchFn,
     clock: Arc<dyn Clock>,
-    held: Mutex<Option<Held>>,
+    cached: Mutex<Option<CachedToken>>,
 }
 
-struct Held {
+struct CachedToken {
     token: Secret,
-    renewed: WallMs,
-    ends: WallMs,
+    refresh_at: WallMs,
+    expires_at: WallMs,
 }
 
-impl Tokens {
-    pub(crate) fn new(source: &TokenEndpoint, fetch: &Fetch, clock: Arc<dyn Clock>) -> Tokens {
+impl TokenProvider {
+    pub(crate) fn new(source: &TokenEndpoint, fetch: &FetchFn, clock: Arc<dyn Clock>) -> TokenProvider {
         let basic = source.client_credentials.as_ref().map(|(id, secret)| {
-            let both = format!("{id}:{}", secret.reveal());
-            Secret::new(BASE64_STANDARD.encode(both))
+            let user_and_secret = format!("{id}:{}", secret.reveal());
+            Secret::new(BASE64_STANDARD.encode(user_and_secret))
         });
         // A file has the token itself.
         let is_file = source.url.starts_with("file:");
         let scope = source.scope.as_deref().map(|scope| {
-            let scope = utf8_percent_encode(scope, FORM);
+            let scope = utf8_percent_encode(scope, FORM_ENCODE_SET);
             format!("&scope={scope}")
         });
         let form = format!("grant_type=client_credentials{}", scope.unwrap_or_default());
-        Tokens {
-            wanted: Wanted {
+        TokenProvider {
+            target: FetchTarget {
                 url: source.url.clone(),
                 tls: source.tls.clone(),
-                basic: basic.filter(|_| !is_file),
+                basic_auth: basic.filter(|_| !is_file),
                 form: (!is_file).then_some(form),
             },
             fetch: Arc::clone(fetch),
             clock,
-            held: Mutex::default(),
+            cached: Mutex::default(),
         }
     }
 
@@ -69,43 +69,43 @@ impl Tokens {
     /// Why there is none.
     pub(crate) async fn token(&self) -> Result<Secret, String> {
         // Whoever comes meanwhile waits for the same answer.
-        let mut held = self.held.lock().await;
-        if let Some(held) = held.as_ref()
-            && self.clock.wall() < held.renewed
+        let mut cached = self.cached.lock().await;
+        if let Some(cached) = cached.as_ref()
+            && self.clock.wall() < cached.refresh_at
         {
-            return Ok(held.token.clone());
+            return Ok(cached.token.clone());
         }
-        let why = match self.fetched().await {
+        let why = match self.fetch_token().await {
             Ok(token) => {
-                *held = self.kept(&token);
+                *cached = self.cache_entry(&token);
                 return Ok(token);
             }
-            Err(why) => format!("{} gives no token: {why}", self.wanted.url),
+            Err(why) => format!("{} gives no token: {why}", self.target.url),
         };
-        match held.as_ref() {
-            Some(held) if self.clock.wall() < held.ends => {
+        match cached.as_ref() {
+            Some(cached) if self.clock.wall() < cached.expires_at => {
                 warn!(why, "the token that is about to end is used on");
-                Ok(held.token.clone())
+                Ok(cached.token.clone())
             }
             _ => Err(why),
         }
     }
 
-    async fn fetched(&self) -> Result<Secret, String> {
-        let came = (self.fetch)(self.wanted.clone()).await?;
-        let token = match &self.wanted.form {
-            None => std::str::from_utf8(&came).ok().map(|text| text.trim().to_owned()),
+    async fn fetch_token(&self) -> Result<Secret, String> {
+        let body = (self.fetch)(self.target.clone()).await?;
+        let token = match &self.target.form {
+            None => std::str::from_utf8(&body).ok().map(|text| text.trim().to_owned()),
             Some(_) => {
-                let answer: Value =
-                    serde_json::from_slice(&came).map_err(|error| format!("no JSON came: {error}"))?;
-                answer
+                let response: Value =
+                    serde_json::from_slice(&body).map_err(|error| format!("no JSON came: {error}"))?;
+                response
                     .get("access_token")
                     .and_then(Value::as_str)
                     .map(str::to_owned)
             }
         };
         let token = token.ok_or("what came has no access_token")?;
-        let is_sendable = !token.is_empty() && token.bytes().all(|letter| letter.is_ascii_graphic());
+        let is_sendable = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
         is_sendable
             .then(|| Secret::new(token))
             .ok_or_else(|| "what came is no token".to_owned())
@@ -113,14 +113,14 @@ impl Tokens {
 
     /// A token is kept where it says when it ends. Files are read each time: it costs nothing, and whoever writes them does so when
     /// there is a new one.
-    fn kept(&self, token: &Secret) -> Option<Held> {
-        self.wanted.form.as_ref()?;
-        let ends = tokens::ends(token.reveal())?;
+    fn cache_entry(&self, token: &Secret) -> Option<CachedToken> {
+        self.target.form.as_ref()?;
+        let expires_at = tokens::unverified_expiry(token.reveal())?;
         let now = self.clock.wall();
-        Some(Held {
+        Some(CachedToken {
             token: token.clone(),
-            renewed: WallMs(now.0 + ends.0.saturating_sub(now.0) / 5 * 4),
-            ends,
+            refresh_at: WallMs(now.0 + expires_at.0.saturating_sub(now.0) / 5 * 4),
+            expires_at,
         })
     }
 }
@@ -135,7 +135,7 @@ mod tests {
 
     use super::*;
 
-    const BEGAN: i64 = 1_800_000_000;
+    const START: i64 = 1_800_000_000;
 
     fn source(url: &str) -> TokenEndpoint {
         TokenEndpoint {
@@ -147,43 +147,49 @@ mod tests {
     }
 
     /// A token that nobody has signed, and that ends 100 seconds after `made`.
-    fn token(made: i64) -> String {
-        let claims = base64::prelude::BASE64_URL_SAFE_NO_PAD.encode(format!("{{\"exp\":{}}}", made + 100));
+    fn token(issued_at: i64) -> String {
+        let claims =
+            base64::prelude::BASE64_URL_SAFE_NO_PAD.encode(format!("{{\"exp\":{}}}", issued_at + 100));
         format!("eyJhbGciOiJSUzI1NiJ9.{claims}.AAAA")
     }
 
     #[tokio::test]
     async fn a_token_is_asked_for_as_kafka_does_and_renewed_in_time() {
-        let clock = Arc::new(SimClock::new(WallMs(BEGAN * 1_000)));
+        let clock = Arc::new(SimClock::new(WallMs(START * 1_000)));
         // When the next token is made; below zero the issuer is away.
-        let made = Arc::new(AtomicI64::new(BEGAN));
-        let issuer = Arc::clone(&made);
-        let fetch: Fetch = Arc::new(move |wanted: Wanted| {
-            assert_eq!(wanted.basic.unwrap().reveal(), "YnJva2VyIDE6czNjcmV0");
+        let issued_at = Arc::new(AtomicI64::new(START));
+        let issuer = Arc::clone(&issued_at);
+        let fetch: FetchFn = Arc::new(move |target: FetchTarget| {
+            assert_eq!(target.basic_auth.unwrap().reveal(), "YnJva2VyIDE6czNjcmV0");
             let form = "grant_type=client_credentials&scope=kafka%20write%26read";
-            assert_eq!(wanted.form.as_deref(), Some(form));
-            let made = issuer.load(Ordering::Relaxed);
-            let answer = format!(r#"{{"access_token":"{}","token_type":"Bearer"}}"#, token(made));
-            let answer = (made > 0).then(|| answer.into()).ok_or_else(|| "away".to_owned());
-            async move { answer }.boxed()
+            assert_eq!(target.form.as_deref(), Some(form));
+            let issued_at = issuer.load(Ordering::Relaxed);
+            let response = format!(
+                r#"{{"access_token":"{}","token_type":"Bearer"}}"#,
+                token(issued_at)
+            );
+            let response = (issued_at > 0)
+                .then(|| response.into())
+                .ok_or_else(|| "away".to_owned());
+            async move { response }.boxed()
         });
-        let tokens = Tokens::new(
+        let tokens = TokenProvider::new(
             &source("https://issuer/token"),
             &fetch,
             Arc::clone(&clock) as Arc<dyn Clock>,
         );
-        assert_eq!(tokens.token().await.unwrap().reveal(), token(BEGAN));
+        assert_eq!(tokens.token().await.unwrap().reveal(), token(START));
 
-        made.store(BEGAN + 80, Ordering::Relaxed);
+        issued_at.store(START + 80, Ordering::Relaxed);
         clock.advance(Duration::from_secs(79));
-        assert_eq!(tokens.token().await.unwrap().reveal(), token(BEGAN));
+        assert_eq!(tokens.token().await.unwrap().reveal(), token(START));
         clock.advance(Duration::from_secs(1));
-        assert_eq!(tokens.token().await.unwrap().reveal(), token(BEGAN + 80));
+        assert_eq!(tokens.token().await.unwrap().reveal(), token(START + 80));
 
         // The issuer goes away: the last token is good until it ends.
-        made.store(-1, Ordering::Relaxed);
+        issued_at.store(-1, Ordering::Relaxed);
         clock.advance(Duration::from_secs(99));
-        assert_eq!(tokens.token().await.unwrap().reveal(), token(BEGAN + 80));
+        assert_eq!(tokens.token().await.unwrap().reveal(), token(START + 80));
         clock.advance(Duration::from_secs(1));
         assert_eq!(
             tokens.token().await,
@@ -193,17 +199,17 @@ mod tests {
 
     #[tokio::test]
     async fn a_file_has_the_token_itself() {
-        let clock = Arc::new(SimClock::new(WallMs(BEGAN * 1_000)));
+        let clock = Arc::new(SimClock::new(WallMs(START * 1_000)));
         for (content, expected) in [
             (" a.b.c\n", Ok("a.b.c")),
             ("", Err("file:///token gives no token: what came is no token")),
             ("a b", Err("file:///token gives no token: what came is no token")),
         ] {
-            let fetch: Fetch = Arc::new(move |wanted: Wanted| {
-                assert!(wanted.basic.is_none() && wanted.form.is_none());
+            let fetch: FetchFn = Arc::new(move |target: FetchTarget| {
+                assert!(target.basic_auth.is_none() && target.form.is_none());
                 async move { Ok(content.into()) }.boxed()
             });
-            let tokens = Tokens::new(
+            let tokens = TokenProvider::new(
                 &source("file:///token"),
                 &fetch,
                 Arc::clone(&clock) as Arc<dyn Clock>,

@@ -14,16 +14,16 @@ use metadata::config::{
     JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,
 };
 use rcgen::{KeyPair, PKCS_ED25519};
-use sasl::{Answer, Credentials, Fetch, Login, Refusal, Server, Wanted};
+use sasl::{CredentialProvider, FetchFn, FetchTarget, Refusal, SaslClient, SaslServer, SaslStep};
 use serde_json::{Value, json};
 
 /// In seconds.
 const NOW: i64 = 1_800_000_000;
-const TOLD: &str = r#"{"status":"invalid_token"}"#;
+const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 
-struct Nobody;
+struct NoCredentials;
 
-impl Credentials for Nobody {
+impl CredentialProvider for NoCredentials {
     fn scram(&self, _: &str, _: ScramMechanism) -> Option<ScramCredential> {
         None
     }
@@ -48,15 +48,15 @@ impl Issuer {
         .unwrap()
     }
 
-    fn fetch(self: &Arc<Self>, claims: Value) -> Fetch {
+    fn fetch(self: &Arc<Self>, claims: Value) -> FetchFn {
         let issuer = Arc::clone(self);
-        Arc::new(move |wanted: Wanted| {
+        Arc::new(move |target: FetchTarget| {
             let x = BASE64_URL_SAFE_NO_PAD.encode(issuer.0.public_key_raw());
-            let answer = match wanted.url.as_str() {
+            let response = match target.url.as_str() {
                 "https://issuer/token" => json!({ "access_token": issuer.sign(&claims) }),
                 _ => json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "one", "x": x}]}),
             };
-            async move { Ok(answer.to_string().into()) }.boxed()
+            async move { Ok(response.to_string().into()) }.boxed()
         })
     }
 }
@@ -77,14 +77,14 @@ fn settings() -> JwtSettings {
 }
 
 /// What a good token says.
-fn good() -> Value {
+fn valid_claims() -> Value {
     json!({
         "iss": "https://issuer", "aud": ["other", "kafka"], "scp": "write read", "client": "orders", "sub": "4711",
         "iat": NOW - 10, "exp": NOW + 300,
     })
 }
 
-async fn server(tokens: JwtSettings, fetch: &Fetch) -> Arc<Server> {
+async fn server(tokens: JwtSettings, fetch: &FetchFn) -> Arc<SaslServer> {
     let settings = SaslServerSettings {
         prefix: String::new(),
         mechanisms: vec![SaslMechanism::OauthBearer],
@@ -94,7 +94,7 @@ async fn server(tokens: JwtSettings, fetch: &Fetch) -> Arc<Server> {
         receive_bytes_max: 524_288,
         failure_delay: Duration::ZERO,
     };
-    let server = Server::open(&settings, Arc::new(Nobody), fetch).unwrap();
+    let server = SaslServer::open(&settings, Arc::new(NoCredentials), fetch).unwrap();
     // The keys come as soon as somebody else has his turn: there is one thread.
     tokio::task::yield_now().await;
     server
@@ -105,31 +105,34 @@ fn message(token: &str) -> Vec<u8> {
 }
 
 /// Shows a token; who is refused is told so first, and takes note.
-fn show(server: &Arc<Server>, token: &str) -> Result<sasl::LoggedIn, Refusal> {
+fn authenticate(server: &Arc<SaslServer>, token: &str) -> Result<sasl::AuthenticatedUser, Refusal> {
     let now = WallMs(NOW * 1_000);
-    let mut exchange = server.begin("OAUTHBEARER").unwrap();
-    match exchange.answer(&message(token), now) {
-        Answer::LoggedIn(last, him) => {
+    let mut exchange = server.start("OAUTHBEARER").unwrap();
+    match exchange.evaluate_response(&message(token), now) {
+        SaslStep::Authenticated(last, authenticated) => {
             assert!(last.is_empty());
-            Ok(him)
+            Ok(authenticated)
         }
-        Answer::GoOn(why) => {
-            assert_eq!(why, TOLD.as_bytes());
-            let known = exchange.refused().cloned();
-            match exchange.answer(b"\x01", now) {
-                Answer::Refused(refusal) => {
-                    assert_eq!((known.as_ref(), exchange.refused()), (Some(&refusal), None));
+        SaslStep::Challenge(reason) => {
+            assert_eq!(reason, INVALID_TOKEN.as_bytes());
+            let store = exchange.pending_refusal().cloned();
+            match exchange.evaluate_response(b"\x01", now) {
+                SaslStep::Rejected(refusal) => {
+                    assert_eq!(
+                        (store.as_ref(), exchange.pending_refusal()),
+                        (Some(&refusal), None)
+                    );
                     Err(refusal)
                 }
                 other => panic!("{other:?}"),
             }
         }
-        Answer::Refused(refusal) => panic!("refused at once: {refusal:?}"),
+        SaslStep::Rejected(refusal) => panic!("refused at once: {refusal:?}"),
     }
 }
 
 /// Whoever has a token of the issuer.
-fn by_token() -> SaslClientSettings {
+fn oauth_client_settings() -> SaslClientSettings {
     SaslClientSettings {
         mechanism: SaslMechanism::OauthBearer,
         credentials: SaslCredentials::Token(TokenEndpoint {
@@ -144,38 +147,41 @@ fn by_token() -> SaslClientSettings {
 #[tokio::test]
 async fn a_good_token_lets_in_until_it_ends() {
     let issuer = Issuer::new();
-    let fetch = issuer.fetch(good());
+    let fetch = issuer.fetch(valid_claims());
     let server = server(settings(), &fetch).await;
-    let (mut client, first) = Login::open(&by_token(), &fetch).begin().await.unwrap();
-    let answer = server
-        .begin("OAUTHBEARER")
+    let (mut client, first) = SaslClient::open(&oauth_client_settings(), &fetch)
+        .start()
+        .await
+        .unwrap();
+    let response = server
+        .start("OAUTHBEARER")
         .unwrap()
-        .answer(&first, WallMs(NOW * 1_000));
-    let Answer::LoggedIn(last, him) = answer else {
-        panic!("{answer:?}")
+        .evaluate_response(&first, WallMs(NOW * 1_000));
+    let SaslStep::Authenticated(last, authenticated) = response else {
+        panic!("{response:?}")
     };
-    assert_eq!(client.answer(&last), Ok(None));
-    assert_eq!(him.principal.to_string(), "User:orders");
-    assert_eq!(him.ends, Some(WallMs((NOW + 300) * 1_000)));
+    assert_eq!(client.evaluate_challenge(&last), Ok(None));
+    assert_eq!(authenticated.principal.to_string(), "User:orders");
+    assert_eq!(authenticated.expires_at, Some(WallMs((NOW + 300) * 1_000)));
 }
 
 #[tokio::test]
 async fn each_claim_counts() {
     let issuer = Issuer::new();
-    let server = server(settings(), &issuer.fetch(good())).await;
-    let with = |name: &str, value: Value| {
-        let mut claims = good();
+    let server = server(settings(), &issuer.fetch(valid_claims())).await;
+    let credentials = |name: &str, value: Value| {
+        let mut claims = valid_claims();
         claims[name] = value;
-        show(&server, &issuer.sign(&claims)).map_err(|refusal| refusal.why)
+        authenticate(&server, &issuer.sign(&claims)).map_err(|refusal| refusal.reason)
     };
     // The clocks may differ by 30 seconds.
-    assert!(with("exp", json!(NOW - 29)).is_ok());
-    assert!(with("nbf", json!(NOW + 30)).is_ok());
-    assert!(with("aud", json!("streams")).is_ok());
-    assert!(with("scp", json!(["read"])).is_ok());
-    assert!(with("exp", json!(f64::MAX)).is_ok());
+    assert!(credentials("exp", json!(NOW - 29)).is_ok());
+    assert!(credentials("nbf", json!(NOW + 30)).is_ok());
+    assert!(credentials("aud", json!("streams")).is_ok());
+    assert!(credentials("scp", json!(["read"])).is_ok());
+    assert!(credentials("exp", json!(f64::MAX)).is_ok());
 
-    for (name, value, why) in [
+    for (name, value, reason) in [
         ("exp", json!(NOW - 30), "the token has ended 30 seconds ago"),
         ("exp", Value::Null, "the token does not say when it ends (exp)"),
         ("exp", json!("soon"), "the token does not say when it ends (exp)"),
@@ -209,8 +215,8 @@ async fn each_claim_counts() {
         ("client", Value::Null, "the token has no text in its claim client"),
         ("client", json!(""), "the token has no text in its claim client"),
     ] {
-        let refused = with(name, value.clone()).unwrap_err();
-        assert!(refused.starts_with(why), "{name} {value}: {refused}");
+        let rejected = credentials(name, value.clone()).unwrap_err();
+        assert!(rejected.starts_with(reason), "{name} {value}: {rejected}");
     }
 }
 
@@ -224,28 +230,31 @@ async fn what_is_not_asked_for_may_be_anything() {
         ..settings()
     };
     let issuer = Issuer::new();
-    let server = server(any, &issuer.fetch(good())).await;
+    let server = server(any, &issuer.fetch(valid_claims())).await;
     let bare = json!({"sub": "me", "iat": NOW, "exp": NOW + 1});
-    assert_eq!(show(&server, &issuer.sign(&bare)).unwrap().principal.name, "me");
+    assert_eq!(
+        authenticate(&server, &issuer.sign(&bare)).unwrap().principal.name,
+        "me"
+    );
 }
 
 #[tokio::test]
 async fn only_signatures_of_the_issuer_count() {
     let issuer = Issuer::new();
-    let server = server(settings(), &issuer.fetch(good())).await;
+    let server = server(settings(), &issuer.fetch(valid_claims())).await;
     let part = |json: Value| BASE64_URL_SAFE_NO_PAD.encode(json.to_string());
-    let unsigned = format!("{}.{}.", part(json!({"alg": "none"})), part(good()));
+    let unsigned = format!("{}.{}.", part(json!({"alg": "none"})), part(valid_claims()));
     let secret = EncodingKey::from_secret(b"public key of the issuer").unwrap();
-    let shared = encode(&Header::new(Algorithm::HS256), &good(), &secret).unwrap();
+    let shared = encode(&Header::new(Algorithm::HS256), &valid_claims(), &secret).unwrap();
     let mut unknown = Header::new(Algorithm::EdDSA);
     unknown.kid = Some("two".to_owned());
     let unknown = encode(
         &unknown,
-        &good(),
+        &valid_claims(),
         &EncodingKey::from_ed_der(issuer.0.serialized_der()),
     )
     .unwrap();
-    for (token, why) in [
+    for (token, reason) in [
         (
             unsigned.as_str(),
             "the token is no signed JSON by an algorithm that is taken",
@@ -258,60 +267,73 @@ async fn only_signatures_of_the_issuer_count() {
         ),
         (unknown.as_str(), "no key two for EdDSA is known"),
         (
-            Issuer::new().sign(&good()).as_str(),
+            Issuer::new().sign(&valid_claims()).as_str(),
             "the signature of the token is wrong",
         ),
     ] {
-        let refused = show(&server, token).unwrap_err();
-        assert!(refused.why.starts_with(why), "{token}: {}", refused.why);
-        assert_eq!((refused.told.as_str(), refused.user), (TOLD, None));
+        let rejected = authenticate(&server, token).unwrap_err();
+        assert!(
+            rejected.reason.starts_with(reason),
+            "{token}: {}",
+            rejected.reason
+        );
+        assert_eq!(
+            (rejected.client_message.as_str(), rejected.user),
+            (INVALID_TOKEN, None)
+        );
     }
 }
 
 #[tokio::test]
 async fn the_client_hears_why_before_it_is_refused() {
     let issuer = Issuer::new();
-    let mut late = good();
+    let mut late = valid_claims();
     late["exp"] = json!(NOW - 60);
     let fetch = issuer.fetch(late);
     let server = server(settings(), &fetch).await;
-    let (mut client, first) = Login::open(&by_token(), &fetch).begin().await.unwrap();
-    let mut exchange = server.begin("OAUTHBEARER").unwrap();
-    let Answer::GoOn(why) = exchange.answer(&first, WallMs(NOW * 1_000)) else {
+    let (mut client, first) = SaslClient::open(&oauth_client_settings(), &fetch)
+        .start()
+        .await
+        .unwrap();
+    let mut exchange = server.start("OAUTHBEARER").unwrap();
+    let SaslStep::Challenge(reason) = exchange.evaluate_response(&first, WallMs(NOW * 1_000)) else {
         panic!("it was taken")
     };
-    let noted = client.answer(&why).unwrap().unwrap();
-    let Answer::Refused(refusal) = exchange.answer(&noted, WallMs(NOW * 1_000)) else {
+    let acknowledged = client.evaluate_challenge(&reason).unwrap().unwrap();
+    let SaslStep::Rejected(refusal) = exchange.evaluate_response(&acknowledged, WallMs(NOW * 1_000)) else {
         panic!("it was taken")
     };
-    assert_eq!(refusal.why, "the token has ended 60 seconds ago");
+    assert_eq!(refusal.reason, "the token has ended 60 seconds ago");
     assert_eq!(refusal.user.as_deref(), Some("orders"));
 }
 
 #[tokio::test]
 async fn nobody_acts_as_somebody_else() {
     let issuer = Issuer::new();
-    let server = server(settings(), &issuer.fetch(good())).await;
-    let message = format!("n,a=admin,\x01auth=Bearer {}\x01\x01", issuer.sign(&good()));
-    let answer = server
-        .begin("OAUTHBEARER")
+    let server = server(settings(), &issuer.fetch(valid_claims())).await;
+    let message = format!(
+        "n,a=admin,\x01auth=Bearer {}\x01\x01",
+        issuer.sign(&valid_claims())
+    );
+    let response = server
+        .start("OAUTHBEARER")
         .unwrap()
-        .answer(message.as_bytes(), WallMs(NOW * 1_000));
-    let Answer::Refused(refusal) = answer else {
-        panic!("{answer:?}")
+        .evaluate_response(message.as_bytes(), WallMs(NOW * 1_000));
+    let SaslStep::Rejected(refusal) = response else {
+        panic!("{response:?}")
     };
-    let told = "Authentication failed: Client requested an authorization id (admin) that is different from the \
+    let client_message = "Authentication failed: Client requested an authorization id (admin) that is different from the \
                 token's principal name (orders)";
-    assert_eq!(refusal.told, told);
+    assert_eq!(refusal.client_message, client_message);
 }
 
 #[tokio::test]
 async fn without_keys_the_operator_is_told_why() {
-    let fetch: Fetch = Arc::new(|_| async { Err("nobody is there".to_owned()) }.boxed());
+    let fetch: FetchFn = Arc::new(|_| async { Err("nobody is there".to_owned()) }.boxed());
     let server = server(settings(), &fetch).await;
-    let refused = show(&server, &Issuer::new().sign(&good())).unwrap_err();
+    let rejected = authenticate(&server, &Issuer::new().sign(&valid_claims())).unwrap_err();
     assert_eq!(
-        refused.why,
+        rejected.reason,
         "the keys for tokens cannot be fetched: nobody is there"
     );
 }

@@ -5,23 +5,25 @@ use base64::prelude::BASE64_STANDARD;
 
 /// What a client begins with.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(alias = "ClientFirstMessage")]
 pub(crate) struct ClientFirst {
     /// What comes before the rest: it is repeated in the client's second message.
-    pub(super) header: String,
+    pub(super) gs2_header: String,
     /// The rest as it came: it is part of what is signed.
     pub(super) bare: String,
     /// As whom he wants to act; empty where it is himself.
-    pub(crate) acts_as: String,
+    pub(crate) authzid: String,
     pub(crate) user: String,
     pub(super) nonce: String,
     /// Whether the user is the id of a delegation token.
-    pub(crate) has_token: bool,
+    pub(crate) is_token_auth: bool,
 }
 
 /// What a client ends with.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(alias = "ClientFinalMessage")]
 pub(super) struct ClientFinal<'a> {
-    pub(super) header: Vec<u8>,
+    pub(super) gs2_header: Vec<u8>,
     pub(super) nonce: &'a str,
     /// All of it that is signed.
     pub(super) without_proof: &'a str,
@@ -30,6 +32,7 @@ pub(super) struct ClientFinal<'a> {
 
 /// What a server begins with.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(alias = "ServerFirstMessage")]
 pub(super) struct ServerFirst<'a> {
     pub(super) nonce: &'a str,
     pub(super) salt: Vec<u8>,
@@ -40,98 +43,98 @@ pub(super) struct ServerFirst<'a> {
 ///
 /// # Errors
 /// What is wrong with it.
-pub(crate) fn read_client_first(token: &[u8]) -> Result<ClientFirst, &'static str> {
-    let text = read_text(token)?;
-    let cut = text.match_indices(',').nth(1).map(|(at, _)| at + 1);
-    let (header, bare) = text.split_at(cut.ok_or("the first message has no header")?);
+pub(crate) fn parse_client_first(token: &[u8]) -> Result<ClientFirst, &'static str> {
+    let text = parse_utf8(token)?;
+    let split_at = text.match_indices(',').nth(1).map(|(at, _)| at + 1);
+    let (header, bare) = text.split_at(split_at.ok_or("the first message has no header")?);
     let mut parts = header.split(',');
     // `y` is a client that could bind the channel and knows that no server of Kafka does.
     if !matches!(parts.next(), Some("n" | "y")) {
         return Err("channel binding was asked for, which Kafka does not have");
     }
-    let acts_as = match parts.next().unwrap_or_default() {
+    let authzid = match parts.next().unwrap_or_default() {
         "" => String::new(),
-        part => name_of(value(Some(part), "a=")?)?,
+        part => unescape_name(attribute_value(Some(part), "a=")?)?,
     };
     let mut parts = bare.split(',');
     let first = parts.next();
     if first.is_some_and(|part| part.starts_with("m=")) {
         return Err("a mandatory extension was asked for, and there is none");
     }
-    let user = name_of(value(first, "n=")?)?;
-    let nonce = value(parts.next(), "r=")?.to_owned();
+    let user = unescape_name(attribute_value(first, "n=")?)?;
+    let nonce = attribute_value(parts.next(), "r=")?.to_owned();
     if user.is_empty() || nonce.is_empty() {
         return Err("the user name or the nonce is empty");
     }
-    let has_token = parts.any(|part| part.eq_ignore_ascii_case("tokenauth=true"));
+    let is_token_auth = parts.any(|part| part.eq_ignore_ascii_case("tokenauth=true"));
     Ok(ClientFirst {
-        header: header.to_owned(),
+        gs2_header: header.to_owned(),
         bare: bare.to_owned(),
-        acts_as,
+        authzid,
         user,
         nonce,
-        has_token,
+        is_token_auth,
     })
 }
 
-pub(super) fn read_client_final(token: &[u8]) -> Result<ClientFinal<'_>, &'static str> {
-    let text = read_text(token)?;
+pub(super) fn parse_client_final(token: &[u8]) -> Result<ClientFinal<'_>, &'static str> {
+    let text = parse_utf8(token)?;
     let (without_proof, proof) = text.rsplit_once(",p=").ok_or("the second message has no proof")?;
     let mut parts = without_proof.split(',');
     Ok(ClientFinal {
-        header: decoded(value(parts.next(), "c=")?)?,
-        nonce: value(parts.next(), "r=")?,
+        gs2_header: base64_decode(attribute_value(parts.next(), "c=")?)?,
+        nonce: attribute_value(parts.next(), "r=")?,
         without_proof,
-        proof: decoded(proof)?,
+        proof: base64_decode(proof)?,
     })
 }
 
-pub(super) fn read_server_first(text: &str) -> Result<ServerFirst<'_>, &'static str> {
+pub(super) fn parse_server_first(text: &str) -> Result<ServerFirst<'_>, &'static str> {
     let mut parts = text.split(',');
     Ok(ServerFirst {
-        nonce: value(parts.next(), "r=")?,
-        salt: decoded(value(parts.next(), "s=")?)?,
-        iterations: value(parts.next(), "i=")?
+        nonce: attribute_value(parts.next(), "r=")?,
+        salt: base64_decode(attribute_value(parts.next(), "s=")?)?,
+        iterations: attribute_value(parts.next(), "i=")?
             .parse()
             .map_err(|_| "the number of iterations is none")?,
     })
 }
 
-pub(super) fn read_text(token: &[u8]) -> Result<&str, &'static str> {
+pub(super) fn parse_utf8(token: &[u8]) -> Result<&str, &'static str> {
     std::str::from_utf8(token).map_err(|_| "the message is no UTF-8")
 }
 
-pub(super) fn value<'a>(part: Option<&'a str>, key: &str) -> Result<&'a str, &'static str> {
+pub(super) fn attribute_value<'a>(part: Option<&'a str>, key: &str) -> Result<&'a str, &'static str> {
     let value = part.and_then(|part| part.strip_prefix(key));
     value.ok_or("the message does not have the parts of SCRAM")
 }
 
-pub(super) fn encoded(bytes: &[u8]) -> String {
+pub(super) fn base64_encode(bytes: &[u8]) -> String {
     BASE64_STANDARD.encode(bytes)
 }
 
-pub(super) fn decoded(text: &str) -> Result<Vec<u8>, &'static str> {
+pub(super) fn base64_decode(text: &str) -> Result<Vec<u8>, &'static str> {
     BASE64_STANDARD
         .decode(text)
         .map_err(|_| "the message has bad Base64")
 }
 
 /// A name as the message has it: without commas and equal signs.
-pub(super) fn escaped(name: &str) -> String {
+pub(super) fn escape_name(name: &str) -> String {
     name.replace('=', "=3D").replace(',', "=2C")
 }
 
-fn name_of(escaped: &str) -> Result<String, &'static str> {
+fn unescape_name(escaped: &str) -> Result<String, &'static str> {
     let mut name = String::with_capacity(escaped.len());
     let mut parts = escaped.split('=');
     name.push_str(parts.next().unwrap_or_default());
     for part in parts {
-        let (sign, rest) = match (part.strip_prefix("2C"), part.strip_prefix("3D")) {
+        let (ch, rest) = match (part.strip_prefix("2C"), part.strip_prefix("3D")) {
             (Some(rest), _) => (',', rest),
             (_, Some(rest)) => ('=', rest),
             _ => return Err("the user name has an = that is neither =2C nor =3D"),
         };
-        name.push(sign);
+        name.push(ch);
         name.push_str(rest);
     }
     Ok(name)

@@ -12,46 +12,46 @@ use parking_lot::Mutex;
 use crate::keys::salted_password;
 
 /// Servers of one cluster share a salt as soon as there is metadata; before that each has its own.
-const REMEMBERED_MAX: usize = 16;
+const CACHE_CAPACITY: usize = 16;
 
 /// A password, and what it came to.
-pub(crate) struct Password {
+pub(crate) struct SaltedPasswordCache {
     pub(super) mechanism: ScramMechanism,
     password: Secret,
     /// The newest last.
-    remembered: Mutex<VecDeque<Salted>>,
+    cache: Mutex<VecDeque<CacheEntry>>,
 }
 
-struct Salted {
+struct CacheEntry {
     salt: Vec<u8>,
     iterations: i32,
     password: Arc<[u8]>,
 }
 
-impl Password {
-    pub(crate) fn new(mechanism: ScramMechanism, password: &Secret) -> Arc<Password> {
-        Arc::new(Password {
+impl SaltedPasswordCache {
+    pub(crate) fn new(mechanism: ScramMechanism, password: &Secret) -> Arc<SaltedPasswordCache> {
+        Arc::new(SaltedPasswordCache {
             mechanism,
             password: password.clone(),
-            remembered: Mutex::default(),
+            cache: Mutex::default(),
         })
     }
 
     /// The password after all iterations. It is remembered even if whoever asked has lost patience meanwhile, so that a slow
     /// machine gets in at the next attempt.
     pub(super) fn salted(&self, salt: &[u8], iterations: i32) -> Arc<[u8]> {
-        let is_asked = |known: &&Salted| known.salt == salt && known.iterations == iterations;
-        if let Some(known) = self.remembered.lock().iter().find(is_asked) {
-            return Arc::clone(&known.password);
+        let is_match = |entry: &&CacheEntry| entry.salt == salt && entry.iterations == iterations;
+        if let Some(entry) = self.cache.lock().iter().find(is_match) {
+            return Arc::clone(&entry.password);
         }
         // Not under the lock: another server's salt need not wait.
         let password = salted_password(self.mechanism, self.password.reveal(), salt, iterations);
         let password: Arc<[u8]> = password.into();
-        let mut remembered = self.remembered.lock();
-        if remembered.len() == REMEMBERED_MAX {
-            remembered.pop_front();
+        let mut cache = self.cache.lock();
+        if cache.len() == CACHE_CAPACITY {
+            cache.pop_front();
         }
-        remembered.push_back(Salted {
+        cache.push_back(CacheEntry {
             salt: salt.to_vec(),
             iterations,
             password: Arc::clone(&password),
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn a_password_is_salted_once_for_each_salt_and_few_are_remembered() {
-        let password = Password::new(ScramMechanism::Sha256, &Secret::new("pencil"));
+        let password = SaltedPasswordCache::new(ScramMechanism::Sha256, &Secret::new("pencil"));
         let first = password.salted(b"salt", 2);
         assert!(Arc::ptr_eq(&first, &password.salted(b"salt", 2)));
         assert_ne!(first, password.salted(b"salt", 3));
@@ -75,7 +75,7 @@ mod tests {
         for salt in 0..=u8::MAX {
             password.salted(&[salt], 1);
         }
-        assert_eq!(password.remembered.lock().len(), REMEMBERED_MAX);
+        assert_eq!(password.cache.lock().len(), CACHE_CAPACITY);
         let again = password.salted(b"salt", 2);
         assert!(first == again && !Arc::ptr_eq(&first, &again));
     }

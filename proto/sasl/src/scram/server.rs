@@ -2,74 +2,86 @@
 
 use metadata::access::{ScramCredential, ScramMechanism};
 
-use super::messages::{ClientFirst, encoded, read_client_final};
-use crate::keys::{hash, hmac, is_same, xor};
+use super::messages::{ClientFirst, base64_encode, parse_client_final};
+use crate::keys::{constant_time_eq, hash, hmac, xor};
 
 /// What a client was asked to prove.
-pub(crate) struct Challenge {
+#[doc(alias = "ScramSaslServer")]
+pub(crate) struct ScramServer {
     mechanism: ScramMechanism,
     credential: ScramCredential,
-    client: ClientFirst,
+    client_first: ClientFirst,
     nonce: String,
-    text: String,
+    server_first: String,
 }
 
-impl Challenge {
+impl ScramServer {
     /// Asks for a proof. `nonce` must be new each time.
     pub(crate) fn new(
         mechanism: ScramMechanism,
         credential: ScramCredential,
         client: ClientFirst,
         nonce: &str,
-    ) -> Challenge {
+    ) -> ScramServer {
         let nonce = format!("{}{nonce}", client.nonce);
         let text = format!(
             "r={nonce},s={},i={}",
-            encoded(&credential.salt),
+            base64_encode(&credential.salt),
             credential.iterations
         );
-        Challenge {
+        ScramServer {
             mechanism,
             credential,
-            client,
+            client_first: client,
             nonce,
-            text,
+            server_first: text,
         }
     }
 
     /// As it is sent.
-    pub(crate) fn text(&self) -> &str {
-        &self.text
+    pub(crate) fn server_first(&self) -> &str {
+        &self.server_first
     }
 
     /// Who is to prove it.
     pub(crate) fn user(&self) -> &str {
-        &self.client.user
+        &self.client_first.user
     }
 
     /// Checks the proof; gives what proves to the client that this end knows him.
     ///
     /// # Errors
     /// What is wrong with it.
-    pub(crate) fn check(&self, token: &[u8]) -> Result<String, &'static str> {
-        let last = read_client_final(token)?;
-        if last.header != self.client.header.as_bytes() {
+    pub(crate) fn verify_client_final(&self, token: &[u8]) -> Result<String, &'static str> {
+        let final_message = parse_client_final(token)?;
+        if final_message.gs2_header != self.client_first.gs2_header.as_bytes() {
             return Err("the second message does not repeat the header of the first");
         }
         // librdkafka before 2.6.1 repeats its own nonce in front, and Apache Kafka lets it: what this end chose is there in full.
-        if !last.nonce.ends_with(&self.nonce) {
+        if !final_message.nonce.ends_with(&self.nonce) {
             return Err("the nonce is not that of this login");
         }
-        let signed = format!("{},{},{}", self.client.bare, self.text, last.without_proof);
-        let signature = hmac(self.mechanism, &self.credential.stored_key, signed.as_bytes());
-        if last.proof.len() != signature.len() {
+        let auth_message = format!(
+            "{},{},{}",
+            self.client_first.bare, self.server_first, final_message.without_proof
+        );
+        let signature = hmac(
+            self.mechanism,
+            &self.credential.stored_key,
+            auth_message.as_bytes(),
+        );
+        if final_message.proof.len() != signature.len() {
             return Err("the proof does not have the length of this mechanism");
         }
-        let client_key = xor(&last.proof, &signature);
-        if !is_same(&hash(self.mechanism, &client_key), &self.credential.stored_key) {
+        let client_key = xor(&final_message.proof, &signature);
+        if !constant_time_eq(&hash(self.mechanism, &client_key), &self.credential.stored_key) {
             return Err("wrong password");
         }
-        let proof = hmac(self.mechanism, &self.credential.server_key, signed.as_bytes());
-        Ok(format!("v={}", encoded(&proof)))
+        let proof = hmac(
+            self.mechanism,
+            &self.credential.server_key,
+            auth_message.as_bytes(),
+        );
+        Ok(format!("v={}", base64_encode(&proof)))
     }
 }

@@ -9,9 +9,9 @@ const JOE: &str =
 
 /// Whether a token is signed by this key.
 fn check(key: &Value, token: &str) -> Result<Claims, String> {
-    let keys = KeySet::read(json!({ "keys": [key] }).to_string().as_bytes())?;
+    let keys = Jwks::parse(json!({ "keys": [key] }).to_string().as_bytes())?;
     let header = jsonwebtoken::decode_header(token).map_err(|error| error.to_string())?;
-    verified(token, &header, &keys).map_err(|bad| bad.why)
+    verify_signature(token, &header, &keys).map_err(|bad| bad.reason)
 }
 
 /// RFC 7515, A.2.
@@ -55,13 +55,13 @@ fn ps256_as_openssl_signs() {
 #[test]
 fn a_set_keeps_what_can_check_signatures() {
     let good = r#"{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}"#;
-    let read = |keys: &str| KeySet::read(format!(r#"{{"keys":[{keys}]}}"#).as_bytes());
+    let read = |keys: &str| Jwks::parse(format!(r#"{{"keys":[{keys}]}}"#).as_bytes());
     let others = r#"{"kty":"oct","k":"c2VjcmV0"},{"kty":"AKP","alg":"ML-DSA-44","pub":"x"},{"kty":"RSA"},7"#;
     assert!(read(&format!("{others},{good}")).is_ok());
     for bad in [others, "", &good.replace("{", r#"{"use":"enc","#)] {
         let error = read(bad).unwrap_err();
         assert_eq!(error, "none of the keys that came can check a signature");
     }
-    assert!(KeySet::read(b"<html>").unwrap_err().starts_with("no JSON came"));
-    assert_eq!(KeySet::read(b"{}").unwrap_err(), "what came has no list of keys");
+    assert!(Jwks::parse(b"<html>").unwrap_err().starts_with("no JSON came"));
+    assert_eq!(Jwks::parse(b"{}").unwrap_err(), "what came has no list of keys");
 }

@@ -168,7 +168,7 @@ fn logins(guarded: &Guarded) -> Result<String> {
             password: Secret::new(PASSWORD),
         },
     };
-    let login = sasl::Login::open(&settings, &net::fetcher());
+    let login = sasl::SaslClient::open(&settings, &net::fetcher());
     let began = Instant::now();
     let counts = std::thread::scope(|scope| {
         let visitor = || {
@@ -190,10 +190,10 @@ fn logins(guarded: &Guarded) -> Result<String> {
     Ok(format!("{rate:.0} a second by SCRAM-SHA-256"))
 }
 
-fn log_in(login: &sasl::Login, broker: &str) -> Result<()> {
+fn log_in(login: &sasl::SaslClient, broker: &str) -> Result<()> {
     const HANDSHAKE: i16 = 17;
     const AUTHENTICATE: i16 = 36;
-    let begun = login.begin().now_or_never().context("a password is at hand")?;
+    let begun = login.start().now_or_never().context("a password is at hand")?;
     let (mut exchange, first) = begun?;
     let mut connection = Connection::open(broker)?;
     connection.ask(HANDSHAKE, 1, Writer::new().string(login.mechanism()).bytes())?;
@@ -203,7 +203,7 @@ fn log_in(login: &sasl::Login, broker: &str) -> Result<()> {
         let mut answer = Reader::new(&answer);
         let (code, why) = (answer.i16()?, answer.nullable_string()?);
         ensure!(code == 0, "the login ended with {code}: {why:?}");
-        token = exchange.answer(answer.sized()?)?;
+        token = exchange.evaluate_challenge(answer.sized()?)?;
     }
     Ok(())
 }
