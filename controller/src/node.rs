@@ -18,7 +18,7 @@ use metadata::config::{
     ControllerListener, ControllerSettings, MetricsListener, NodeConfig, format_host_port,
 };
 use metadata::image::Image;
-use net::{Listener, Nodes};
+use net::{Listener, NodeSecurity};
 use parking_lot::Mutex;
 use tls::Tls;
 use tokio::sync::{mpsc, watch};
@@ -397,11 +397,13 @@ impl Parts<'_> {
     fn entrances(&self, listeners: Vec<Listener>) -> Vec<Entrance> {
         let configured = self.settings.listeners.iter().zip(&self.protection.listeners);
         let entrance =
-            |(listener, (configured, nodes)): (Listener, (&ControllerListener, &Option<Nodes>))| Entrance {
-                listener,
-                name: configured.bind.name.clone(),
-                nodes: nodes.clone(),
-                turned_away: self.watch.metrics.turned_away.clone(),
+            |(listener, (configured, nodes)): (Listener, (&ControllerListener, &Option<NodeSecurity>))| {
+                Entrance {
+                    listener,
+                    name: configured.bind.name.clone(),
+                    nodes: nodes.clone(),
+                    turned_away: self.watch.metrics.turned_away.clone(),
+                }
             };
         listeners.into_iter().zip(configured).map(entrance).collect()
     }

@@ -245,7 +245,7 @@ fn contacts(settings: &ControllerSettings) -> Contacts {
     let (host, port) = settings.advertised.clone();
     let (voters, servers) = (settings.voters.iter(), settings.bootstrap_servers.iter());
     Contacts {
-        own: format_host_port(&host.unwrap_or_else(net::canonical_name), port),
+        own: format_host_port(&host.unwrap_or_else(net::canonical_hostname), port),
         listed: voters
             .map(|voter| (voter.id, format_host_port(&voter.host, voter.port)))
             .collect(),

@@ -1,11 +1,11 @@
 //! The keys, certificates and logins of a controller: each read once, whoever uses it, and taken anew when its files are replaced.
 //!
-//! Must not: decide who is a node; [`net::Nodes`] does.
+//! Must not: decide who is a node; [`net::NodeSecurity`] does.
 
 use std::sync::Arc;
 
 use metadata::config::{ClientAuth, ControllerListener, ControllerSettings, TlsSettings};
-use net::Nodes;
+use net::NodeSecurity;
 use sasl::{FetchFn, SaslServer};
 use tls::{Tls, TlsError};
 
@@ -14,9 +14,9 @@ use crate::users::Users;
 /// How a controller and those who call it show each other who they are.
 pub struct Protection {
     /// At each listener, in the order of the configuration; `None` is plain text without a login.
-    pub listeners: Vec<Option<Nodes>>,
+    pub listeners: Vec<Option<NodeSecurity>>,
     /// Where this controller dials another one.
-    pub dialling: Option<Nodes>,
+    pub dialling: Option<NodeSecurity>,
     /// All that is held, each once.
     pub held: Vec<Arc<Tls>>,
 }
@@ -46,7 +46,7 @@ impl Protection {
                 };
                 let tls = opened.tls(tls.as_ref(), asked)?;
                 Some(with_login(
-                    Nodes::new(tls, &settings.super_users),
+                    NodeSecurity::new(tls, &settings.super_users),
                     settings,
                     fetch,
                 ))
@@ -60,9 +60,9 @@ impl Protection {
     }
 }
 
-fn with_login(nodes: Nodes, settings: &ControllerSettings, fetch: &FetchFn) -> Nodes {
+fn with_login(nodes: NodeSecurity, settings: &ControllerSettings, fetch: &FetchFn) -> NodeSecurity {
     match &settings.controller_sasl {
-        Some(login) => nodes.with_login(login, fetch),
+        Some(login) => nodes.with_sasl_client(login, fetch),
         None => nodes,
     }
 }
@@ -78,7 +78,7 @@ impl Opened {
         settings: &ControllerSettings,
         users: &Arc<Users>,
         fetch: &FetchFn,
-    ) -> Result<Option<Nodes>, String> {
+    ) -> Result<Option<NodeSecurity>, String> {
         let asked = listener
             .tls
             .as_ref()
@@ -86,12 +86,12 @@ impl Opened {
         let Some(sasl) = &listener.sasl else {
             // Whoever comes in must show a certificate.
             let tls = self.tls(listener.tls.as_ref(), ClientAuth::Required)?;
-            return Ok(tls.map(|tls| Nodes::new(Some(tls), &settings.super_users)));
+            return Ok(tls.map(|tls| NodeSecurity::new(Some(tls), &settings.super_users)));
         };
         let tls = self.tls(listener.tls.as_ref(), asked)?;
         let server = SaslServer::open(sasl, users.clone(), fetch).map_err(|error| error.to_string())?;
-        let nodes = with_login(Nodes::new(tls, &settings.super_users), settings, fetch);
-        Ok(Some(nodes.with_server(server)))
+        let nodes = with_login(NodeSecurity::new(tls, &settings.super_users), settings, fetch);
+        Ok(Some(nodes.with_sasl_server(server)))
     }
 
     fn tls(&mut self, settings: Option<&TlsSettings>, asked: ClientAuth) -> Result<Option<Arc<Tls>>, String> {

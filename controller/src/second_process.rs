@@ -55,7 +55,7 @@ pub async fn known_elsewhere(settings: &ControllerSettings, listeners: &[Listene
         .ok()
         .into_iter()
         .flatten();
-    let is_own = |address: SocketAddr| (listeners.iter()).any(|own| own.is_at(address));
+    let is_own = |address: SocketAddr| (listeners.iter()).any(|own| own.accepts_address(address));
     (!addresses.any(is_own)).then(|| format_host_port(&known.host, known.port))
 }
 

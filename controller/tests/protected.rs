@@ -13,7 +13,7 @@ use millrace_proto::v1;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::quorum_client::QuorumClient;
 use millrace_proto::v1::session_client::SessionClient;
-use net::{Nodes, Patience};
+use net::{ChannelTimeouts, NodeSecurity};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType};
 use tokio_stream::StreamExt as _;
 use tonic::transport::Channel;
@@ -62,14 +62,14 @@ impl Authority {
     }
 
     /// How somebody with such a certificate calls controllers.
-    fn caller(&self, name: &str, node: Option<&str>) -> Nodes {
+    fn caller(&self, name: &str, node: Option<&str>) -> NodeSecurity {
         let file = format!(
             "process.roles=controller\nnode.id=1\nlog.dirs=x\ncontroller.quorum.voters=1@127.0.0.1:1\n\
              controller.listener.names=C\nlisteners=C://127.0.0.1:1\nlistener.security.protocol.map=C:SSL\n{}",
             self.lines(name, node)
         );
         let tls: TlsSettings = read(&file).0.controller_tls.unwrap();
-        Nodes::open(&tls, &[Principal::user("CN=controller")]).unwrap()
+        NodeSecurity::open(&tls, &[Principal::user("CN=controller")]).unwrap()
     }
 }
 
@@ -123,16 +123,16 @@ impl Cluster {
         }
     }
 
-    fn channel(&self, at: usize, nodes: Option<&Nodes>) -> Channel {
-        let patience = Patience {
-            dial: PATIENCE,
-            quiet: None,
+    fn channel(&self, at: usize, nodes: Option<&NodeSecurity>) -> Channel {
+        let patience = ChannelTimeouts {
+            connect: PATIENCE,
+            keep_alive: None,
         };
         net::channel(&format!("127.0.0.1:{}", self.ports[at]), patience, nodes)
     }
 
     /// The status of the active controller, as soon as there is one.
-    async fn active(&self, caller: &Nodes) -> (usize, v1::StatusReply) {
+    async fn active(&self, caller: &NodeSecurity) -> (usize, v1::StatusReply) {
         let asking = async {
             let mut ticks = tokio::time::interval(Duration::from_millis(10));
             for at in (0..3).cycle() {

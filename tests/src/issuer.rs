@@ -161,7 +161,7 @@ mod tests {
 
     fn ask(issuer: &Issuer, request: Request<Bytes>) -> Result<Value> {
         let address = ("127.0.0.1", issuer.address.port());
-        let response = http::block_on(http::ask(
+        let response = http::block_on(http::send_request(
             address,
             None,
             request,

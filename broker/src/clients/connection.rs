@@ -15,7 +15,7 @@ use broker_core::pipeline::{Effect, Ending, Event, Kind, Limits, Overlap, Pipeli
 use bytes::Bytes;
 use futures::FutureExt;
 use ids::Moment;
-use net::Nodes;
+use net::NodeSecurity;
 use smallvec::{SmallVec, smallvec};
 use socket2::SockRef;
 use tokio::sync::watch;
@@ -171,7 +171,7 @@ pub async fn serve(
             if connection.inbox.begins_with_tls()
                 && let Socket::Plain(stream) = connection.socket
             {
-                net::answer_tls(stream).await;
+                net::reject_tls(stream).await;
                 return Ok(Ended::SpeaksTls);
             }
             return Ok(Ended::Peer);
@@ -297,7 +297,7 @@ impl Connection {
         let (peer, client_id) = (self.client.session.peer(), header.client_id.as_deref());
         // Brokers come in where they speak to each other, and nowhere else: a client may call itself like one.
         let is_theirs = *self.client.listener == *self.node.settings.inter_broker_listener;
-        let may_be_node = |nodes: &Nodes| nodes.expect_node(&peer).is_ok();
+        let may_be_node = |nodes: &NodeSecurity| nodes.authorize_peer(&peer).is_ok();
         let nodes = self.node.nodes.as_ref();
         if client_id == Some(link::CLIENT_ID) && is_theirs && nodes.is_none_or(may_be_node) {
             return Meter::default();

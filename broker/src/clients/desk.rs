@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use net::Lobby;
+use net::PendingHandshakes;
 use sasl::SaslServer;
 use tokio::sync::Semaphore;
 
@@ -76,7 +76,7 @@ impl Desk {
     /// Why he could not be heard: it is not his fault alone.
     pub async fn receive(
         &self,
-        lobby: &Lobby,
+        lobby: &PendingHandshakes,
         node: &Arc<Node>,
         mut socket: Socket,
         host: IpAddr,
@@ -92,7 +92,7 @@ impl Desk {
             client: &client,
         };
         let talk = Talk::new(&self.server, &client, node.now());
-        let ended = lobby.wait(talk.run(&mut guest, None)).await;
+        let ended = lobby.run(talk.run(&mut guest, None)).await;
         match ended.and_then(|ended| ended) {
             Ok(Ok(session)) => {
                 self.logins.first.successful.inc();
@@ -106,7 +106,7 @@ impl Desk {
                 drop(inbox);
                 self.note(host, &self.logins.first, &farewell.why);
                 match (farewell.why, socket) {
-                    (Why::SpeaksTls, Socket::Plain(stream)) => net::answer_tls(stream).await,
+                    (Why::SpeaksTls, Socket::Plain(stream)) => net::reject_tls(stream).await,
                     (_, mut socket) => self.part(&mut socket, farewell.answer).await,
                 }
                 Ok(None)

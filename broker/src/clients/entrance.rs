@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use net::{Lobby, Refused};
+use net::{PendingHandshakes, TlsAcceptError};
 use tls::{Peer, Tls};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
@@ -59,7 +59,7 @@ pub struct Entrance {
     tls: Option<Arc<Tls>>,
     /// Where clients log in, if they have to.
     pub desk: Option<Arc<Desk>>,
-    lobby: Lobby,
+    lobby: PendingHandshakes,
     /// How many more of those who speak plain text are answered at a time.
     strangers: Semaphore,
     /// How many more are kept waiting for having come too often.
@@ -79,7 +79,7 @@ impl Entrance {
             name: name.into(),
             tls,
             desk,
-            lobby: Lobby::default(),
+            lobby: PendingHandshakes::default(),
             strangers: Semaphore::new(STRANGERS_MAX),
             waiting: Arc::new(Semaphore::new(WAITING_MAX)),
             metrics,
@@ -115,16 +115,18 @@ impl Entrance {
         let Some(tls) = &self.tls else {
             return Some((Socket::Plain(stream), Peer::anonymous()));
         };
-        match self.lobby.greet(stream, tls).await {
+        match self.lobby.accept_tls(stream, tls).await {
             Ok((stream, peer)) => return Some((stream.into(), peer)),
             // Probes of load balancers come and go without a word.
-            Err(Refused::Failed(error))
+            Err(TlsAcceptError::Failed(error))
                 if matches!(
                     error.kind(),
                     ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset
                 ) => {}
-            Err(Refused::Failed(error)) => self.refuses(host, "handshake", &tls::describe_error(&error)),
-            Err(Refused::PlainText(stream)) => {
+            Err(TlsAcceptError::Failed(error)) => {
+                self.refuses(host, "handshake", &tls::describe_error(&error))
+            }
+            Err(TlsAcceptError::PlainText(stream)) => {
                 let protocol = if self.desk.is_some() { "SASL_SSL" } else { "SSL" };
                 let why = format!(
                     "it speaks plain text, and this listener TLS; its security.protocol should be {protocol}"

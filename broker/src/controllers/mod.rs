@@ -22,7 +22,7 @@ use host::Disk;
 use ids::{ControllerId, Moment};
 use metadata::config::{ControllerAddress, format_host_port};
 use millrace_proto::v1;
-use net::{Nodes, Patience};
+use net::{ChannelTimeouts, NodeSecurity};
 use parking_lot::Mutex;
 use tonic::transport::Channel;
 use tracing::{info, warn};
@@ -31,9 +31,9 @@ use self::past::Past;
 use self::silence::{Silence, Untold};
 
 /// One that drops packets must not hold up the search for another controller.
-const PATIENCE: Patience = Patience {
-    dial: Duration::from_secs(1),
-    quiet: Some(Duration::from_secs(2)),
+const PATIENCE: ChannelTimeouts = ChannelTimeouts {
+    connect: Duration::from_secs(1),
+    keep_alive: Some(Duration::from_secs(2)),
 };
 /// Largest message accepted: twice what a batch may have, as the quorum does.
 pub const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -46,7 +46,7 @@ pub struct Controllers {
     /// `host:port` of each, as configured; names stay names.
     configured: Vec<String>,
     /// How they are reached by TLS; `None` is in plain text.
-    nodes: Option<Nodes>,
+    nodes: Option<NodeSecurity>,
     state: Mutex<State>,
     silence: Mutex<Silence>,
     past: OnceLock<Arc<Past>>,
@@ -67,7 +67,7 @@ struct State {
 
 impl Controllers {
     /// The controllers at these addresses, which are reached by TLS where `nodes` say how.
-    pub fn new(addresses: &[ControllerAddress], nodes: Option<Nodes>) -> Controllers {
+    pub fn new(addresses: &[ControllerAddress], nodes: Option<NodeSecurity>) -> Controllers {
         let written = |address: &ControllerAddress| format_host_port(&address.host, address.port);
         Controllers {
             configured: addresses.iter().map(written).collect(),

@@ -20,7 +20,7 @@ impl Controllers {
         let dials = addresses.into_iter().map(|address| {
             Box::pin(async move {
                 let (host, port) = split_host_port(&address).ok_or(())?;
-                let dialled = dial(host, port, PATIENCE.dial).await;
+                let dialled = dial(host, port, PATIENCE.connect).await;
                 dialled.map(drop).map_err(drop)
             })
         });

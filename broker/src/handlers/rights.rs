@@ -93,7 +93,7 @@ impl Call {
             .node
             .nodes
             .as_ref()
-            .is_some_and(|nodes| nodes.expect_node(&self.peer).is_ok());
+            .is_some_and(|nodes| nodes.authorize_peer(&self.peer).is_ok());
         is_node || self.may_on_cluster(Operation::ClusterAction)
     }
 

@@ -33,7 +33,7 @@ pub async fn both_ends(version: TlsVersion) -> (Sealed, Sealed) {
     let (server, _) = listener.accept().await.unwrap();
     let (server, client) = tokio::join!(
         Stream::accept(server, &tls),
-        Stream::protect(client, "localhost", &tls)
+        Stream::connect_tls(client, "localhost", &tls)
     );
     (sealed(server.unwrap().0), sealed(client.unwrap().0))
 }

@@ -4,15 +4,15 @@
 
 use ids::BrokerId;
 use metadata::config::{NodeId, Role};
-use net::Nodes;
+use net::NodeSecurity;
 use tls::Peer;
 
 /// Whether somebody may speak for a broker: he must be a node, and where his certificate names one, that broker.
 ///
 /// # Errors
 /// Why not.
-pub fn expect_broker(nodes: &Nodes, peer: &Peer, broker: BrokerId) -> Result<(), String> {
-    nodes.expect_node(peer)?;
+pub fn expect_broker(nodes: &NodeSecurity, peer: &Peer, broker: BrokerId) -> Result<(), String> {
+    nodes.authorize_peer(peer)?;
     let (who, named) = (&peer.principal, peer.node);
     match named {
         None => Ok(()),

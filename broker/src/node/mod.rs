@@ -24,7 +24,7 @@ use metadata::config::{BrokerSettings, NodeConfig};
 use metadata::image::Image;
 use metadata::moves;
 use metadata::record::Endpoint;
-use net::Nodes;
+use net::NodeSecurity;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::{debug, error, warn};
@@ -74,7 +74,7 @@ pub struct Node {
     /// What it tells others to dial.
     pub endpoints: Vec<Endpoint>,
     /// How brokers speak to each other, where that is protected.
-    pub nodes: Option<Nodes>,
+    pub nodes: Option<NodeSecurity>,
     /// Its clocks.
     pub clock: Arc<dyn Clock>,
     /// Its randomness.
@@ -146,7 +146,7 @@ pub struct Parts {
     /// The cluster, as the directories say.
     pub cluster_id: String,
     /// How brokers speak to each other, where that is protected.
-    pub nodes: Option<Nodes>,
+    pub nodes: Option<NodeSecurity>,
     /// What it counts.
     pub metrics: Arc<BrokerMetrics>,
     /// What probes are told.

@@ -10,7 +10,7 @@ use futures::FutureExt;
 use host::Clock;
 use ids::{BrokerId, Moment};
 use metadata::image::Image;
-use net::Nodes;
+use net::NodeSecurity;
 use sasl::SaslClient;
 use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use wire::{ApiVersion, CorrelationId, Request, frame};
@@ -74,14 +74,14 @@ impl Link {
     ///
     /// # Errors
     /// The socket's; `TimedOut` when nobody answers; why the other end is no broker, or does not let this one in.
-    pub async fn open(address: Address, nodes: Option<&Nodes>, clock: &dyn Clock) -> io::Result<Link> {
+    pub async fn open(address: Address, nodes: Option<&NodeSecurity>, clock: &dyn Clock) -> io::Result<Link> {
         let stream = net::dial(&address.host, address.port, DIAL_TIMEOUT).await?;
         let Some(nodes) = nodes else {
             return Ok(Link::over(Socket::Plain(stream), address));
         };
         let shown = async {
-            let (stream, peer) = nodes.protect(stream, &address.host).await?;
-            let Some(login) = nodes.login() else {
+            let (stream, peer) = nodes.connect_tls(stream, &address.host).await?;
+            let Some(login) = nodes.sasl_client() else {
                 expect_broker(nodes, &peer, address.broker).map_err(denied)?;
                 return Ok(Link::over(stream.into(), address));
             };
@@ -221,7 +221,7 @@ mod tests {
     }
 
     /// This broker, which logs in as itself.
-    fn nodes(password: &str) -> Nodes {
+    fn nodes(password: &str) -> NodeSecurity {
         let login = SaslClientSettings {
             mechanism: SaslMechanism::Plain,
             credentials: SaslCredentials::Password {
@@ -229,7 +229,7 @@ mod tests {
                 password: Secret::new(password),
             },
         };
-        Nodes::new(None, &[]).with_login(&login, &fetch())
+        NodeSecurity::new(None, &[]).with_sasl_client(&login, &fetch())
     }
 
     async fn next<R: Request>(inbox: &mut Inbox, socket: &mut Socket) -> (RequestHeader, R) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use metadata::config::{BrokerListener, BrokerSettings, MetricsListener};
 use metadata::record::{Endpoint, SecurityProtocol};
-use net::Bound;
+use net::BoundSockets;
 use tracing::warn;
 
 /// A resolver that does not answer must not keep a broker from its work.
@@ -16,7 +16,7 @@ const RESOLVED_WITHIN: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// What is wrong, for whoever wrote the configuration.
-pub fn bind(settings: &BrokerSettings) -> Result<Vec<Bound>, String> {
+pub fn bind(settings: &BrokerSettings) -> Result<Vec<BoundSockets>, String> {
     let bound = settings.listeners.iter().map(|listener| {
         net::bind(listener.bind.host.as_deref(), listener.bind.port).map_err(|error| {
             let host = listener.bind.host.as_deref().unwrap_or_default();
@@ -61,7 +61,7 @@ pub fn own_name(settings: &BrokerSettings) -> impl Future<Output = Option<String
         .listeners
         .iter()
         .any(is_unnamed)
-        .then(|| tokio::task::spawn_blocking(net::canonical_name));
+        .then(|| tokio::task::spawn_blocking(net::canonical_hostname));
     let asked = asked.map(|name| tokio::time::timeout(RESOLVED_WITHIN, name));
     async move {
         if let Ok(Ok(name)) = asked?.await {
@@ -78,7 +78,7 @@ pub fn own_name(settings: &BrokerSettings) -> impl Future<Output = Option<String
 }
 
 /// What others are told to dial; ports that the system chose are known now.
-pub fn endpoints(settings: &BrokerSettings, bound: &[Bound], own_name: Option<&str>) -> Vec<Endpoint> {
+pub fn endpoints(settings: &BrokerSettings, bound: &[BoundSockets], own_name: Option<&str>) -> Vec<Endpoint> {
     let told = settings
         .listeners
         .iter()

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use host::{Clock, Entropy, ExitReason, OsClock, OsDisk, OsEntropy};
 use metadata::config::{BrokerSettings, NodeConfig, ReplicaSelector};
-use net::Bound;
+use net::BoundSockets;
 use observe::{HealthSource, Signals};
 use partition_log::{DirOwner, LogHost};
 use tracing::{info, warn};
@@ -112,7 +112,7 @@ async fn live(
     config: Arc<NodeConfig>,
     settings: BrokerSettings,
     protection: Protection,
-    (bound, endpoint): (Vec<Bound>, Option<observe::MetricsEndpoint>),
+    (bound, endpoint): (Vec<BoundSockets>, Option<observe::MetricsEndpoint>),
 ) -> ExitReason {
     let mut signals = match Signals::install() {
         Ok(signals) => signals,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use metadata::access::Authorizer;
 use metadata::config::{BrokerSettings, SaslClientSettings, TlsSettings};
 use metadata::principal::Principal;
-use net::Nodes;
+use net::NodeSecurity;
 use observe::Metrics;
 use sasl::FetchFn;
 use tls::Tls;
@@ -42,9 +42,9 @@ pub struct Protection {
     /// Of each listener, in their order.
     pub listeners: Vec<Option<Arc<Tls>>>,
     /// How brokers speak to each other, where that is protected.
-    pub brokers: Option<Nodes>,
+    pub brokers: Option<NodeSecurity>,
     /// How this broker speaks to controllers, where that is protected.
-    pub controllers: Option<Nodes>,
+    pub controllers: Option<NodeSecurity>,
     /// Each once, with what it was made from.
     opened: Vec<(TlsSettings, Arc<Tls>)>,
 }
@@ -58,8 +58,10 @@ impl Protection {
         let (mut protection, mut wrong) = (Protection::default(), Vec::new());
         let nodes = |tls, login: &Option<SaslClientSettings>| match (tls, login) {
             (None, None) => None,
-            (tls, None) => Some(Nodes::new(tls, &settings.super_users)),
-            (tls, Some(login)) => Some(Nodes::new(tls, &settings.super_users).with_login(login, fetch)),
+            (tls, None) => Some(NodeSecurity::new(tls, &settings.super_users)),
+            (tls, Some(login)) => {
+                Some(NodeSecurity::new(tls, &settings.super_users).with_sasl_client(login, fetch))
+            }
         };
         for listener in &settings.listeners {
             let tls = protection.tls(listener.tls.as_ref(), &mut wrong);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use broker_core::lifecycle::{Cause, CleanStop};
 use host::ExitReason;
 use ids::{IncarnationId, Moment};
-use net::Bound;
+use net::BoundSockets;
 use observe::Signals;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{oneshot, watch};
@@ -99,7 +99,7 @@ impl Running {
     }
 
     /// Serves clients once the controller says so, until the process is asked to stop or cannot go on.
-    pub async fn until_stopped(mut self, bound: Vec<Bound>, mut signals: Signals) -> ExitReason {
+    pub async fn until_stopped(mut self, bound: Vec<BoundSockets>, mut signals: Signals) -> ExitReason {
         let mut bound = Some(bound);
         loop {
             let life = self.life.borrow_and_update().clone();
@@ -135,7 +135,7 @@ impl Running {
         }
     }
 
-    async fn serve(&self, bound: Vec<Bound>) -> std::io::Result<()> {
+    async fn serve(&self, bound: Vec<BoundSockets>) -> std::io::Result<()> {
         // Who connects at once is told of this broker.
         let _ = tokio::time::timeout(OWN_IMAGE_MAX, self.finds_itself()).await;
         let mut addresses = Vec::new();

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use host::Clock;
 use ids::BrokerId;
-use net::Nodes;
+use net::NodeSecurity;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tracing::debug;
@@ -45,7 +45,7 @@ pub struct Peers {
 
 impl Peers {
     /// Nobody is dialled yet.
-    pub fn new(nodes: Option<Nodes>, clock: Arc<dyn Clock>) -> Peers {
+    pub fn new(nodes: Option<NodeSecurity>, clock: Arc<dyn Clock>) -> Peers {
         let dialler = Arc::new(Dialler { nodes, clock });
         Peers {
             verifications: Lines::new(Arc::clone(&dialler)),
@@ -55,7 +55,7 @@ impl Peers {
 }
 
 struct Dialler {
-    nodes: Option<Nodes>,
+    nodes: Option<NodeSecurity>,
     clock: Arc<dyn Clock>,
 }
 

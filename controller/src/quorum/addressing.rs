@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use ids::ControllerId;
 use millrace_proto::v1;
-use net::{Nodes, Patience};
+use net::{ChannelTimeouts, NodeSecurity};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 use tonic::Status;
@@ -27,10 +27,10 @@ const REASONS_MAX: usize = 64;
 pub type Adopt = Box<dyn Fn(&str) -> io::Result<()> + Send + Sync>;
 
 /// Makes the channel to an address: it dials when it is used, and again after every loss.
-pub type Dial = Arc<dyn Fn(&str, Patience) -> Channel + Send + Sync>;
+pub type Dial = Arc<dyn Fn(&str, ChannelTimeouts) -> Channel + Send + Sync>;
 
 /// Dials over the machine's network: by TLS where it is told how, else in plain text.
-pub fn dialling(nodes: Option<Nodes>) -> Dial {
+pub fn dialling(nodes: Option<NodeSecurity>) -> Dial {
     Arc::new(move |address, patience| net::channel(address, patience, nodes.as_ref()))
 }
 

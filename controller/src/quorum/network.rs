@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use millrace_proto::v1::quorum_client::QuorumClient;
 use millrace_proto::v1::{Acknowledged, Addressed, Answer, SnapshotChunk};
-use net::Patience;
+use net::ChannelTimeouts;
 use openraft::OptionalSend;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
@@ -40,9 +40,9 @@ pub const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 const SNAPSHOT_PIECE_BYTES: usize = 256 * 1024;
 /// A follower has taken an append by then, or does not keep up.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
-const PATIENCE: Patience = Patience {
-    dial: Duration::from_millis(500),
-    quiet: Some(Duration::from_secs(1)),
+const PATIENCE: ChannelTimeouts = ChannelTimeouts {
+    connect: Duration::from_millis(500),
+    keep_alive: Some(Duration::from_secs(1)),
 };
 /// A snapshot of hundreds of MiB takes a while; a follower without any would wait longer.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);

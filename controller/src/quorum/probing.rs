@@ -12,16 +12,16 @@ use futures::{Stream, StreamExt};
 use ids::ControllerId;
 use millrace_proto::v1::quorum_client::QuorumClient;
 use millrace_proto::{convert, v1};
-use net::Patience;
+use net::ChannelTimeouts;
 use tonic::Status;
 
 use super::addressing::{Addressing, Dial};
 use super::opened::Opened;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
-const PATIENCE: Patience = Patience {
-    dial: ANSWER_TIMEOUT,
-    quiet: None,
+const PATIENCE: ChannelTimeouts = ChannelTimeouts {
+    connect: ANSWER_TIMEOUT,
+    keep_alive: None,
 };
 /// How often one that does not answer is asked whether it knows better.
 const ATTEMPTS: usize = 3;

@@ -1,7 +1,7 @@
 //! The connections of those who call a controller: brokers and other controllers.
 //!
 //! All of them speak as soon as they are connected. Whoever connects and says nothing must not keep them out. Must not: decide who
-//! is a node; [`net::Gate`] does.
+//! is a node; [`net::NodeAuthenticator`] does.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::FdHeadroom;
-use net::{Called, Gate, Listener, Nodes, TurnedAway};
+use net::{InboundConnection, Listener, NodeAuthError, NodeAuthenticator, NodeSecurity};
 use observe::Acceptor;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, watch};
@@ -28,14 +28,17 @@ pub struct Entrance {
     /// Its name in the configuration.
     pub name: String,
     /// How nodes show who they are; `Exhausted` is in plain text.
-    pub nodes: Option<Nodes>,
+    pub nodes: Option<NodeSecurity>,
     /// Where those are counted who may not.
     pub turned_away: Arc<observe::RejectedConnections>,
 }
 
 /// Those who connect until this node stops. Nothing listens from that moment on: brokers that stop as well see by it that
 /// nobody is left to let them go.
-pub fn callers(entrance: Entrance, mut stop: watch::Receiver<bool>) -> ReceiverStream<io::Result<Called>> {
+pub fn callers(
+    entrance: Entrance,
+    mut stop: watch::Receiver<bool>,
+) -> ReceiverStream<io::Result<InboundConnection>> {
     let (callers, accepted) = mpsc::channel(WAITING_MAX);
     let Entrance {
         listener,
@@ -44,7 +47,7 @@ pub fn callers(entrance: Entrance, mut stop: watch::Receiver<bool>) -> ReceiverS
         turned_away,
     } = entrance;
     let greeter = Arc::new(Greeter {
-        gate: Gate::new(nodes),
+        gate: NodeAuthenticator::new(nodes),
         name,
         turned_away,
         callers,
@@ -81,18 +84,18 @@ pub fn callers(entrance: Entrance, mut stop: watch::Receiver<bool>) -> ReceiverS
 
 /// Lets callers in.
 struct Greeter {
-    gate: Gate,
+    gate: NodeAuthenticator,
     name: String,
     turned_away: Arc<observe::RejectedConnections>,
-    callers: mpsc::Sender<io::Result<Called>>,
+    callers: mpsc::Sender<io::Result<InboundConnection>>,
 }
 
 impl Greeter {
     async fn greet(self: Arc<Self>, stream: TcpStream, address: SocketAddr) {
-        match self.gate.admit(stream, address).await {
+        match self.gate.authenticate(stream, address).await {
             // The server lives until this node stops.
             Ok(called) => drop(self.callers.send(Ok(called)).await),
-            Err(TurnedAway::Left) => tracing::debug!(%address, "a caller said nothing"),
+            Err(NodeAuthError::Disconnected) => tracing::debug!(%address, "a caller said nothing"),
             Err(why) => self
                 .turned_away
                 .record(&self.name, address.ip(), why.kind(), &why),

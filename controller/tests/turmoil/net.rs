@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use ::net::Patience;
+use ::net::ChannelTimeouts;
 use controller::quorum::Dial;
 use futures::Stream;
 use hyper_util::rt::TokioIo;
@@ -25,8 +25,8 @@ pub fn dial() -> Dial {
         let stream = TcpStream::connect((host, uri.port_u16().unwrap_or(PORT))).await?;
         Ok::<_, io::Error>(TokioIo::new(stream))
     });
-    Arc::new(move |address: &str, patience: Patience| {
-        let endpoint = ::net::endpoint(address, patience).connect_timeout(patience.dial);
+    Arc::new(move |address: &str, patience: ChannelTimeouts| {
+        let endpoint = ::net::endpoint(address, patience).connect_timeout(patience.connect);
         endpoint.connect_with_connector_lazy(connector)
     })
 }

@@ -53,7 +53,7 @@ impl Access {
         let Some(tls) = &self.tls else {
             return Ok(Stream::Plain(stream));
         };
-        match timeout(patience, Stream::protect(stream, address.name(), tls)).await {
+        match timeout(patience, Stream::connect_tls(stream, address.name(), tls)).await {
             Ok(Ok((stream, _))) => Ok(stream),
             Ok(Err(error)) => Err(unprotected(&error)),
             Err(_) => Err(format!(

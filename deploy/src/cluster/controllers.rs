@@ -8,7 +8,7 @@ use futures::future::join_all;
 use hyper_util::rt::TokioIo;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::{StatusReply, StatusRequest};
-use net::Patience;
+use net::ChannelTimeouts;
 use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Uri};
 use tower::service_fn;
@@ -108,7 +108,13 @@ async fn channel(address: &Address, access: Access, dial: Duration) -> Result<Ch
                 .await
         }
     });
-    let endpoint = net::endpoint(&address.to_string(), Patience { dial, quiet: None });
+    let endpoint = net::endpoint(
+        &address.to_string(),
+        ChannelTimeouts {
+            connect: dial,
+            keep_alive: None,
+        },
+    );
     let connected = endpoint.connect_with_connector(connector).await;
     connected.map_err(|error| root(&error))
 }

@@ -10,7 +10,7 @@ use metadata::config::{NodeConfig, NodeId, Role};
 use metadata::principal::Principal;
 use millrace_proto::v1::StatusRequest;
 use millrace_proto::v1::metadata_client::MetadataClient;
-use net::Nodes;
+use net::NodeSecurity;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use tls::Tls;
 
@@ -81,7 +81,7 @@ impl Way {
     }
 
     /// Somebody who calls controllers as a broker would.
-    fn caller(&self, dir: &Path, user: &str, password: &str) -> Nodes {
+    fn caller(&self, dir: &Path, user: &str, password: &str) -> NodeSecurity {
         let mut file = "process.roles=broker\nnode.id=9\ncontroller.quorum.voters=101@127.0.0.1:1\n\
                         controller.listener.names=CONTROLLER\n"
             .to_owned();
@@ -100,7 +100,7 @@ impl Way {
         };
         assert_eq!(login.credentials, with);
         let fetch: sasl::FetchFn = Arc::new(|_| Box::pin(async { Err("nothing is fetched".to_owned()) }));
-        Nodes::new(Some(tls), &[Principal::user("controller")]).with_login(&login, &fetch)
+        NodeSecurity::new(Some(tls), &[Principal::user("controller")]).with_sasl_client(&login, &fetch)
     }
 
     fn broker(&self, controllers: &Controllers, password: &str) -> Broker {
@@ -159,7 +159,7 @@ fn log(controllers: &Controllers, name: &str) -> String {
 }
 
 /// Why somebody does not come in, as he hears it.
-async fn refused(controllers: &mut Controllers, caller: Nodes) -> String {
+async fn refused(controllers: &mut Controllers, caller: NodeSecurity) -> String {
     let usual = controllers.nodes.replace(caller);
     let mut client = MetadataClient::new(controllers.channel(0));
     controllers.nodes = usual;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use millrace_proto::v1;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::session_client::SessionClient;
-use net::{Nodes, Patience};
+use net::{ChannelTimeouts, NodeSecurity};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
@@ -26,7 +26,7 @@ pub struct Controllers {
     settings: Vec<String>,
     processes: Vec<Option<Child>>,
     /// How they are called, where not in plain text.
-    pub nodes: Option<Nodes>,
+    pub nodes: Option<NodeSecurity>,
 }
 
 impl Controllers {
@@ -159,9 +159,9 @@ impl Controllers {
     }
 
     pub fn channel(&self, at: usize) -> Channel {
-        let patience = Patience {
-            dial: PATIENCE,
-            quiet: None,
+        let patience = ChannelTimeouts {
+            connect: PATIENCE,
+            keep_alive: None,
         };
         match &self.nodes {
             None => Endpoint::from_shared(self.address(at)).unwrap().connect_lazy(),

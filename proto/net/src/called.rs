@@ -24,27 +24,32 @@ pub struct Caller {
 
 /// A connection that came in.
 #[derive(Debug)]
-pub struct Called {
+pub struct InboundConnection {
     /// The connection.
     pub stream: Stream,
     /// Who is at its other end.
     pub caller: Caller,
     /// When his login ends, and the connection with it: he dials again, and logs in anew.
-    ends: Option<Pin<Box<Sleep>>>,
+    session_expiry: Option<Pin<Box<Sleep>>>,
 }
 
-impl Called {
+impl InboundConnection {
     /// A connection that lasts as long as a login, or until somebody ends it.
-    pub(crate) fn new(stream: Stream, caller: Caller, lasts: Option<Duration>) -> Called {
-        Called {
+    pub(crate) fn new(
+        stream: Stream,
+        caller: Caller,
+        session_lifetime: Option<Duration>,
+    ) -> InboundConnection {
+        InboundConnection {
             stream,
             caller,
-            ends: lasts.map(|lasts| Box::pin(tokio::time::sleep(lasts))),
+            session_expiry: session_lifetime
+                .map(|session_lifetime| Box::pin(tokio::time::sleep(session_lifetime))),
         }
     }
 }
 
-impl Connected for Called {
+impl Connected for InboundConnection {
     type ConnectInfo = Caller;
 
     fn connect_info(&self) -> Caller {
@@ -52,14 +57,14 @@ impl Connected for Called {
     }
 }
 
-impl AsyncRead for Called {
+impl AsyncRead for InboundConnection {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let is_over = |ends: &mut Pin<Box<Sleep>>| ends.as_mut().poll(cx).is_ready();
-        if self.ends.as_mut().is_some_and(is_over) {
+        let is_expired = |expiry: &mut Pin<Box<Sleep>>| expiry.as_mut().poll(cx).is_ready();
+        if self.session_expiry.as_mut().is_some_and(is_expired) {
             // As if he had hung up.
             return Poll::Ready(Ok(()));
         }
@@ -67,7 +72,7 @@ impl AsyncRead for Called {
     }
 }
 
-impl AsyncWrite for Called {
+impl AsyncWrite for InboundConnection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, buf)
     }

@@ -8,63 +8,64 @@ use tonic::transport::{Channel, Endpoint, Uri};
 use tower::service_fn;
 
 use crate::dial::dial;
-use crate::nodes::Nodes;
+use crate::nodes::NodeSecurity;
 use crate::stream::Stream;
 use metadata::config::split_host_port;
 
 /// How long another node may be silent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Patience {
+pub struct ChannelTimeouts {
     /// So long may each of its addresses take to answer a dial, and so long again whoever answered to show who it is.
-    pub dial: Duration,
+    pub connect: Duration,
     /// A quiet connection is asked this often whether its other end is there, and the answer may take as long; `None` is never.
-    pub quiet: Option<Duration>,
+    pub keep_alive: Option<Duration>,
 }
 
 /// A channel to a node's address, as [`crate::written`] writes it: in plain text where no `nodes` are given. It dials when it is used
 /// and again after every loss, and resolves the name each time.
-pub fn channel(address: &str, patience: Patience, nodes: Option<&Nodes>) -> Channel {
-    let (to, nodes) = (address.to_owned(), nodes.cloned());
-    let connecting = service_fn(move |_: Uri| {
-        let (to, nodes) = (to.clone(), nodes.clone());
+pub fn channel(address: &str, timeouts: ChannelTimeouts, security: Option<&NodeSecurity>) -> Channel {
+    let (to, security) = (address.to_owned(), security.cloned());
+    let connector = service_fn(move |_: Uri| {
+        let (to, security) = (to.clone(), security.clone());
         async move {
-            let connected = connect(&to, nodes.as_ref(), patience.dial).await;
+            let connected = connect(&to, security.as_ref(), timeouts.connect).await;
             connected.map(TokioIo::new)
         }
     });
-    endpoint(address, patience).connect_with_connector_lazy(connecting)
+    endpoint(address, timeouts).connect_with_connector_lazy(connector)
 }
 
 /// What such a channel says of the address, and how it is kept: for those who dial in another way.
-pub fn endpoint(address: &str, patience: Patience) -> Endpoint {
+pub fn endpoint(address: &str, timeouts: ChannelTimeouts) -> Endpoint {
     // The part behind a `%` says by which of this machine's interfaces, and no URI has it.
     let authority = match address.split_once('%') {
         Some((host, rest)) => format!("{host}]:{}", rest.rsplit(':').next().unwrap_or_default()),
         None => address.to_owned(),
     };
-    let named = Endpoint::from_shared(format!("http://{authority}"));
+    let parsed = Endpoint::from_shared(format!("http://{authority}"));
     // What no URI can name is found out when it is dialled.
-    let endpoint = named.unwrap_or_else(|_| Endpoint::from_static("http://node"));
-    match patience.quiet {
+    let endpoint = parsed.unwrap_or_else(|_| Endpoint::from_static("http://node"));
+    match timeouts.keep_alive {
         None => endpoint,
-        Some(quiet) => endpoint
-            .http2_keep_alive_interval(quiet)
-            .keep_alive_timeout(quiet)
+        Some(interval) => endpoint
+            .http2_keep_alive_interval(interval)
+            .keep_alive_timeout(interval)
             .keep_alive_while_idle(true),
     }
 }
 
-async fn connect(address: &str, nodes: Option<&Nodes>, patience: Duration) -> io::Result<Stream> {
-    let no_address = || io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is no host:port"));
-    let (host, port) = split_host_port(address).ok_or_else(no_address)?;
-    let stream = dial(host, port, patience).await?;
-    let Some(nodes) = nodes else {
+async fn connect(address: &str, security: Option<&NodeSecurity>, timeouts: Duration) -> io::Result<Stream> {
+    let invalid_address =
+        || io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is no host:port"));
+    let (host, port) = split_host_port(address).ok_or_else(invalid_address)?;
+    let stream = dial(host, port, timeouts).await?;
+    let Some(security) = security else {
         return Ok(Stream::Plain(stream));
     };
-    let entered = tokio::time::timeout(patience, nodes.enter(stream, host)).await;
-    let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "it did not let this end in in time");
-    let in_words = |error: io::Error| io::Error::new(error.kind(), tls::describe_error(&error));
-    entered.map_err(silent)?.map_err(in_words)
+    let authenticated = tokio::time::timeout(timeouts, security.handshake(stream, host)).await;
+    let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "it did not let this end in in time");
+    let describe = |error: io::Error| io::Error::new(error.kind(), tls::describe_error(&error));
+    authenticated.map_err(timed_out)?.map_err(describe)
 }
 
 #[cfg(test)]
@@ -73,9 +74,9 @@ mod tests {
 
     #[test]
     fn every_address_has_an_endpoint() {
-        let patience = Patience {
-            dial: Duration::from_secs(1),
-            quiet: None,
+        let timeouts = ChannelTimeouts {
+            connect: Duration::from_secs(1),
+            keep_alive: None,
         };
         for (address, authority) in [
             ("controller_1:9093", "http://controller_1:9093/"),
@@ -83,7 +84,7 @@ mod tests {
             ("[fe80::1%eth0]:9093", "http://[fe80::1]:9093/"),
             ("no host:9093", "http://node/"),
         ] {
-            assert_eq!(endpoint(address, patience).uri().to_string(), authority);
+            assert_eq!(endpoint(address, timeouts).uri().to_string(), authority);
         }
     }
 }

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use crate::resolve::resolve;
 
 /// How long an address is tried alone before the next one is tried beside it.
-const HEAD_START: Duration = Duration::from_millis(100);
+const ATTEMPT_DELAY: Duration = Duration::from_millis(100);
 /// How long a connection is quiet before its other end is asked whether it is there, how often, and how many questions may
 /// stay without an answer: after five minutes it counts as gone.
 const KEEP_ALIVE: TcpKeepalive = TcpKeepalive::new()
@@ -26,51 +26,51 @@ const KEEP_ALIVE: TcpKeepalive = TcpKeepalive::new()
 ///
 /// # Errors
 /// Those of the first address, when none can be reached; `TimedOut` when it is silent.
-pub async fn dial(host: &str, port: u16, patience: Duration) -> io::Result<TcpStream> {
-    dial_any(resolve(host, port, patience).await?, patience).await
+pub async fn dial(host: &str, port: u16, timeout: Duration) -> io::Result<TcpStream> {
+    dial_any(resolve(host, port, timeout).await?, timeout).await
 }
 
-async fn dial_any(addresses: Vec<SocketAddr>, patience: Duration) -> io::Result<TcpStream> {
-    let mut left = addresses.into_iter();
-    let mut dials = FuturesUnordered::new();
+async fn dial_any(addresses: Vec<SocketAddr>, time_limit: Duration) -> io::Result<TcpStream> {
+    let mut remaining = addresses.into_iter();
+    let mut attempts = FuturesUnordered::new();
     let mut first_error = None;
     loop {
-        if let Some(address) = left.next() {
-            dials.push(async move {
-                let dialled = timeout(patience, TcpStream::connect(address)).await;
-                dialled.map_err(|_| silent("no answer in time"))?
+        if let Some(address) = remaining.next() {
+            attempts.push(async move {
+                let connected = timeout(time_limit, TcpStream::connect(address)).await;
+                connected.map_err(|_| timed_out("no answer in time"))?
             });
         }
-        let ended = match left.len() {
-            0 => dials.next().await,
-            _ => match timeout(HEAD_START, dials.next()).await {
-                Ok(ended) => ended,
+        let finished = match remaining.len() {
+            0 => attempts.next().await,
+            _ => match timeout(ATTEMPT_DELAY, attempts.next()).await {
+                Ok(finished) => finished,
                 Err(_) => continue,
             },
         };
-        match ended {
+        match finished {
             Some(Ok(stream)) => {
-                prepare(&stream);
+                configure_socket(&stream);
                 return Ok(stream);
             }
             Some(Err(error)) => {
                 first_error.get_or_insert(error);
             }
             None => {
-                let nothing = || io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-                return Err(first_error.unwrap_or_else(nothing));
+                let no_address = || io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+                return Err(first_error.unwrap_or_else(no_address));
             }
         }
     }
 }
 
-fn silent(what: &str) -> io::Error {
+fn timed_out(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, what)
 }
 
 /// A small write must not wait for more, and an end that has gone without a word must be noticed. A socket that takes neither
 /// has just been closed, which whoever uses it finds out.
-pub(crate) fn prepare(stream: &TcpStream) {
+pub(crate) fn configure_socket(stream: &TcpStream) {
     let _ = stream.set_nodelay(true);
     let _ = SockRef::from(stream).set_tcp_keepalive(&KEEP_ALIVE);
 }
@@ -83,38 +83,38 @@ mod tests {
     use super::*;
 
     /// An address that neither takes connections nor refuses them: its queue is full.
-    async fn silent_address() -> (SocketAddr, Vec<Socket>) {
+    async fn unresponsive_address() -> (SocketAddr, Vec<Socket>) {
         let listener = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
         listener
             .bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into())
             .unwrap();
         listener.listen(0).unwrap();
         let address = listener.local_addr().unwrap().as_socket().unwrap();
-        let mut held = vec![listener];
+        let mut sockets = vec![listener];
         loop {
             let client = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
             let is_full = client
                 .connect_timeout(&address.into(), Duration::from_millis(50))
                 .is_err();
-            held.push(client);
+            sockets.push(client);
             if is_full {
-                return (address, held);
+                return (address, sockets);
             }
         }
     }
 
     #[tokio::test]
     async fn a_silent_address_keeps_nobody_from_the_next() {
-        let (silent, _held) = silent_address().await;
+        let (timed_out, _held) = unresponsive_address().await;
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let there = listener.local_addr().unwrap();
         let long = Duration::from_secs(600);
-        let reached = dial_any(vec![silent, there], long).await.unwrap();
+        let reached = dial_any(vec![timed_out, there], long).await.unwrap();
         assert_eq!(reached.peer_addr().unwrap(), there);
         assert!(SockRef::from(&reached).keepalive().unwrap());
 
         let short = Duration::from_millis(10);
-        let error = dial_any(vec![silent], short).await.unwrap_err();
+        let error = dial_any(vec![timed_out], short).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
     }
 

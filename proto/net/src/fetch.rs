@@ -17,29 +17,29 @@ use sasl::{FetchFn, FetchResult, FetchTarget};
 use tls::Tls;
 use tokio::task::spawn_blocking;
 
-use crate::http::{self, in_time};
+use crate::http::{self, with_timeout};
 
 /// So long may it take until all has come.
-const PATIENCE: Duration = Duration::from_secs(10);
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 /// Real sets of keys have a few thousand bytes.
-const BYTES_MAX: usize = 1024 * 1024;
+const MAX_BODY_BYTES: usize = 1024 * 1024;
 /// So much of what comes with a refusal is told.
-const TOLD_MAX: usize = 200;
+const MAX_ERROR_CHARS: usize = 200;
 
 /// Fetches whatever is wanted.
 pub fn fetcher() -> FetchFn {
-    Arc::new(|wanted| fetch(wanted, PATIENCE).boxed())
+    Arc::new(|target| fetch(target, FETCH_TIMEOUT).boxed())
 }
 
-async fn fetch(wanted: FetchTarget, patience: Duration) -> FetchResult {
-    match wanted.url.strip_prefix("file:") {
-        Some(path) => in_time(patience, from_file(path)).await?,
-        None => by_http(&wanted, patience).await,
+async fn fetch(target: FetchTarget, timeout: Duration) -> FetchResult {
+    match target.url.strip_prefix("file:") {
+        Some(path) => with_timeout(timeout, fetch_file(path)).await?,
+        None => fetch_http(&target, timeout).await,
     }
 }
 
 /// `file:/path`, `file:///path`, or with `localhost` between the slashes.
-async fn from_file(path: &str) -> FetchResult {
+async fn fetch_file(path: &str) -> FetchResult {
     let path = path.strip_prefix("//localhost").unwrap_or(path);
     let path = path.strip_prefix("//").unwrap_or(path);
     if !path.starts_with('/') {
@@ -47,15 +47,15 @@ async fn from_file(path: &str) -> FetchResult {
     }
     let path = percent_decode_str(path).decode_utf8();
     let path = PathBuf::from(&*path.map_err(|_| "the name of the file is no UTF-8")?);
-    let read = spawn_blocking(move || host::read_with_stamp(&path, BYTES_MAX as u64)).await;
+    let read = spawn_blocking(move || host::read_with_stamp(&path, MAX_BODY_BYTES as u64)).await;
     let read = read.map_err(io::Error::from).flatten();
-    read.and_then(|(content, _)| host::decode_text(&content))
+    read.and_then(|(body, _)| host::decode_text(&body))
         .map(Into::into)
         .map_err(|error| error.to_string())
 }
 
-async fn by_http(wanted: &FetchTarget, patience: Duration) -> FetchResult {
-    let url: Uri = wanted
+async fn fetch_http(target: &FetchTarget, timeout: Duration) -> FetchResult {
+    let url: Uri = target
         .url
         .parse()
         .map_err(|error| format!("it is no address: {error}"))?;
@@ -73,33 +73,33 @@ async fn by_http(wanted: &FetchTarget, patience: Duration) -> FetchResult {
     let host = authority.host().trim_start_matches('[').trim_end_matches(']');
     let tls = match is_secure {
         false => None,
-        true => Some(opened(wanted.tls.clone()).await?),
+        true => Some(load_tls(target.tls.clone()).await?),
     };
-    let request = request(wanted, &url).map_err(|error| error.to_string())?;
-    answer(http::ask((host, port), tls.as_ref(), request, patience, BYTES_MAX).await?)
+    let request = build_request(target, &url).map_err(|error| error.to_string())?;
+    response_body(http::send_request((host, port), tls.as_ref(), request, timeout, MAX_BODY_BYTES).await?)
 }
 
-async fn opened(settings: Option<TlsSettings>) -> Result<Arc<Tls>, String> {
+async fn load_tls(settings: Option<TlsSettings>) -> Result<Arc<Tls>, String> {
     let settings = settings.ok_or("nothing says whose certificate it must have")?;
     // Files are read.
-    let opened = spawn_blocking(move || Tls::open(&settings)).await;
-    let opened = opened.map_err(|error| error.to_string())?;
-    opened.map_err(|error| error.to_string())
+    let loaded = spawn_blocking(move || Tls::open(&settings)).await;
+    let loaded = loaded.map_err(|error| error.to_string())?;
+    loaded.map_err(|error| error.to_string())
 }
 
-fn request(wanted: &FetchTarget, url: &Uri) -> hyper::http::Result<Request<Bytes>> {
+fn build_request(target: &FetchTarget, url: &Uri) -> hyper::http::Result<Request<Bytes>> {
     let path = url.path_and_query().map_or("/", |path| path.as_str());
     let host = url.authority().map_or("", |authority| authority.as_str());
     let mut request = Request::builder()
         .uri(path)
         .header(HOST, host)
         .header(ACCEPT, "application/json");
-    if let Some(basic) = &wanted.basic_auth {
+    if let Some(basic) = &target.basic_auth {
         let mut basic = HeaderValue::try_from(format!("Basic {}", basic.reveal()))?;
         basic.set_sensitive(true);
         request = request.header(AUTHORIZATION, basic);
     }
-    match &wanted.form {
+    match &target.form {
         None => request.body(Bytes::new()),
         Some(form) => request
             .method(Method::POST)
@@ -108,23 +108,23 @@ fn request(wanted: &FetchTarget, url: &Uri) -> hyper::http::Result<Request<Bytes
     }
 }
 
-fn answer(response: Response<Bytes>) -> FetchResult {
+fn response_body(response: Response<Bytes>) -> FetchResult {
     let status = response.status();
     if status.is_redirection() {
-        let there = response.headers().get(LOCATION).map(HeaderValue::as_bytes);
-        let there = String::from_utf8_lossy(there.unwrap_or(b"another address"));
-        let there = there.escape_debug();
+        let location = response.headers().get(LOCATION).map(HeaderValue::as_bytes);
+        let location = String::from_utf8_lossy(location.unwrap_or(b"another address"));
+        let location = location.escape_debug();
         return Err(format!(
-            "it has moved to {there:.TOLD_MAX$}; give that address instead"
+            "it has moved to {location:.MAX_ERROR_CHARS$}; give that address instead"
         ));
     }
-    let content = response.into_body();
+    let body = response.into_body();
     match status.is_success() {
-        true => Ok(content),
+        true => Ok(body),
         false => {
-            let why = String::from_utf8_lossy(&content);
-            let why: String = why.chars().take(TOLD_MAX).collect();
-            Err(format!("it answers {status} {}", why.trim().escape_debug()))
+            let reason = String::from_utf8_lossy(&body);
+            let reason: String = reason.chars().take(MAX_ERROR_CHARS).collect();
+            Err(format!("it answers {status} {}", reason.trim().escape_debug()))
         }
     }
 }
@@ -137,7 +137,7 @@ mod tests {
 
     use super::*;
 
-    fn wanted(url: &str) -> FetchTarget {
+    fn target(url: &str) -> FetchTarget {
         FetchTarget {
             url: url.to_owned(),
             tls: None,
@@ -147,55 +147,59 @@ mod tests {
     }
 
     /// Asks somebody who answers always the same; gives what was asked, and what came of it.
-    async fn asked(mut wanted: FetchTarget, answer: &[u8]) -> (String, FetchResult) {
+    async fn fetch_from_stub(mut target: FetchTarget, response: &[u8]) -> (String, FetchResult) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        wanted.url = wanted.url.replace("HERE", &address.to_string());
+        target.url = target.url.replace("HERE", &address.to_string());
         let server = async {
             let (mut stream, _) = listener.accept().await.unwrap();
-            let mut asked = vec![0; 4096];
-            let count = stream.read(&mut asked).await.unwrap();
-            asked.truncate(count);
+            let mut request = vec![0; 4096];
+            let count = stream.read(&mut request).await.unwrap();
+            request.truncate(count);
             // Whoever has heard enough does not wait for the rest.
-            let _ = stream.write_all(answer).await;
-            String::from_utf8(asked)
+            let _ = stream.write_all(response).await;
+            String::from_utf8(request)
                 .unwrap()
                 .replace(&address.to_string(), "HERE")
         };
-        tokio::join!(server, fetch(wanted, Duration::from_secs(60)))
+        tokio::join!(server, fetch(target, Duration::from_secs(60)))
     }
 
     #[tokio::test]
     async fn keys_are_asked_for_and_tokens_are_posted_for() {
         let good = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}";
-        let (said, came) = asked(wanted("http://HERE/keys?all=1"), good).await;
+        let (output, came) = fetch_from_stub(target("http://HERE/keys?all=1"), good).await;
         assert_eq!(came.unwrap(), "{}");
         assert_eq!(
-            said,
+            output,
             "GET /keys?all=1 HTTP/1.1\r\nhost: HERE\r\naccept: application/json\r\n\r\n"
         );
 
         let post = FetchTarget {
             basic_auth: Some(Secret::new("aWQ6c2VjcmV0")),
             form: Some("grant_type=client_credentials".to_owned()),
-            ..wanted("http://HERE")
+            ..target("http://HERE")
         };
-        let (said, came) = asked(post, good).await;
+        let (output, came) = fetch_from_stub(post, good).await;
         assert_eq!(came.unwrap(), "{}");
-        assert!(said.starts_with("POST / HTTP/1.1\r\n"), "{said}");
+        assert!(output.starts_with("POST / HTTP/1.1\r\n"), "{output}");
         for part in [
             "authorization: Basic aWQ6c2VjcmV0\r\n",
             "content-type: application/x-www-form-urlencoded\r\n",
             "\r\n\r\ngrant_type=client_credentials",
         ] {
-            assert!(said.contains(part), "{part} is not in {said}");
+            assert!(output.contains(part), "{part} is not in {output}");
         }
     }
 
     #[tokio::test]
     async fn whatever_else_is_answered_is_an_error_that_says_so() {
-        let endless = [b"HTTP/1.1 200 OK\r\n\r\n".as_slice(), &vec![b' '; BYTES_MAX + 1]].concat();
-        for (answer, why) in [
+        let endless = [
+            b"HTTP/1.1 200 OK\r\n\r\n".as_slice(),
+            &vec![b' '; MAX_BODY_BYTES + 1],
+        ]
+        .concat();
+        for (response, reason) in [
             (
                 b"HTTP/1.1 302 Found\r\nlocation: http://other/keys\r\ncontent-length: 0\r\n\r\n".as_slice(),
                 "it has moved to http://other/keys; give that address instead",
@@ -212,9 +216,9 @@ mod tests {
             (b"SSH-2.0-OpenSSH\r\n", "invalid HTTP"),
             (b"", "connection closed"),
         ] {
-            let (_, came) = asked(wanted("http://HERE/keys"), answer).await;
+            let (_, came) = fetch_from_stub(target("http://HERE/keys"), response).await;
             let error = came.unwrap_err();
-            assert!(error.contains(why), "{why}: {error}");
+            assert!(error.contains(reason), "{reason}: {error}");
         }
     }
 
@@ -222,13 +226,13 @@ mod tests {
     async fn whoever_is_silent_is_not_waited_for() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());
-        let error = fetch(wanted(&url), Duration::from_millis(50)).await.unwrap_err();
+        let error = fetch(target(&url), Duration::from_millis(50)).await.unwrap_err();
         assert_eq!(error, "nothing came within 0.05 s");
     }
 
     #[tokio::test]
     async fn addresses_that_cannot_be_meant_are_refused() {
-        for (url, why) in [
+        for (url, reason) in [
             ("ftp://host/keys", "only file:, http: and https: are fetched"),
             ("/keys", "only file:, http: and https: are fetched"),
             ("http://", "it is no address"),
@@ -240,8 +244,8 @@ mod tests {
             ("file://other/keys", "a file is named as file:///path"),
             ("file:///no/such/file", "No such file"),
         ] {
-            let error = fetch(wanted(url), PATIENCE).await.unwrap_err();
-            assert!(error.contains(why), "{url}: {error}");
+            let error = fetch(target(url), FETCH_TIMEOUT).await.unwrap_err();
+            assert!(error.contains(reason), "{url}: {error}");
         }
     }
 
@@ -251,7 +255,9 @@ mod tests {
         let here = std::env::current_dir().unwrap().join("Cargo.toml");
         let name = here.to_str().unwrap().replace("Cargo", "%43argo");
         for scheme in ["file:", "file://", "file://localhost"] {
-            let came = fetch(wanted(&format!("{scheme}{name}")), PATIENCE).await.unwrap();
+            let came = fetch(target(&format!("{scheme}{name}")), FETCH_TIMEOUT)
+                .await
+                .unwrap();
             assert!(came.starts_with(b"[package]"));
         }
     }

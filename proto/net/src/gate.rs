@@ -13,100 +13,111 @@ use tls::{Peer, Tls};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
-use crate::called::{Called, Caller};
-use crate::lobby::{HANDSHAKE, Lobby, Refused, first_byte};
-use crate::login::{Entered, NotLoggedIn, let_in};
-use crate::nodes::Nodes;
-use crate::stream::{Stream, part};
+use crate::called::{Caller, InboundConnection};
+use crate::lobby::{PendingHandshakes, TLS_HANDSHAKE_BYTE, TlsAcceptError, peek_first_byte};
+use crate::login::{AuthenticatedPeer, SaslAuthError, authenticate_server};
+use crate::nodes::NodeSecurity;
+use crate::stream::{Stream, close_gracefully};
 
 /// Tells whoever speaks TLS that he is not understood: a fatal alert, `protocol_version`. Without it he would try again for ever.
-const NO_TLS_HERE: [u8; 7] = [0x15, 3, 3, 0, 2, 2, 70];
+const TLS_PROTOCOL_ALERT: [u8; 7] = [0x15, 3, 3, 0, 2, 2, 70];
 
 /// Why somebody does not come in. The display says what to do where something can be done.
 #[derive(Debug)]
-pub enum TurnedAway {
+pub enum NodeAuthError {
     /// He said nothing, as probes do.
-    Left,
+    Disconnected,
     /// He speaks plain text, and TLS is spoken here.
-    PlainText,
+    UnexpectedPlaintext,
     /// He speaks TLS, and plain text is spoken here.
-    Tls,
+    UnexpectedTls,
     /// He showed who he is, and is no node.
-    Stranger(String),
+    UnknownNode(String),
     /// He did not log in, or not as somebody who may.
-    NotLoggedIn(NotLoggedIn),
+    Sasl(SaslAuthError),
     /// He did not show who he is, or does not trust this node.
-    Failed(io::Error),
+    Handshake(io::Error),
 }
 
-impl TurnedAway {
+impl NodeAuthError {
     /// The reason in a word, for whoever counts.
     pub fn kind(&self) -> &'static str {
         match self {
-            TurnedAway::Left => "silent",
-            TurnedAway::PlainText => "plain_text",
-            TurnedAway::Tls => "tls",
-            TurnedAway::Stranger(_) => "no_node",
-            TurnedAway::NotLoggedIn(why) => why.kind(),
-            TurnedAway::Failed(_) => "handshake",
+            NodeAuthError::Disconnected => "silent",
+            NodeAuthError::UnexpectedPlaintext => "plain_text",
+            NodeAuthError::UnexpectedTls => "tls",
+            NodeAuthError::UnknownNode(_) => "no_node",
+            NodeAuthError::Sasl(reason) => reason.kind(),
+            NodeAuthError::Handshake(_) => "handshake",
         }
     }
 }
 
-impl fmt::Display for TurnedAway {
+impl fmt::Display for NodeAuthError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            TurnedAway::Left => f.write_str("it said nothing"),
-            TurnedAway::PlainText => f.write_str(
+            NodeAuthError::Disconnected => f.write_str("it said nothing"),
+            NodeAuthError::UnexpectedPlaintext => f.write_str(
                 "it speaks plain text, and this listener TLS; set listener.security.protocol.map and ssl.* there as here",
             ),
-            TurnedAway::Tls => f.write_str(
+            NodeAuthError::UnexpectedTls => f.write_str(
                 "it speaks TLS, and this listener plain text; set listener.security.protocol.map to the same at both ends",
             ),
-            TurnedAway::Stranger(why) => f.write_str(why),
-            TurnedAway::NotLoggedIn(why) => why.fmt(f),
-            TurnedAway::Failed(error) => f.write_str(&tls::describe_error(error)),
+            NodeAuthError::UnknownNode(reason) => f.write_str(reason),
+            NodeAuthError::Sasl(reason) => reason.fmt(f),
+            NodeAuthError::Handshake(error) => f.write_str(&tls::describe_error(error)),
         }
     }
 }
 
 /// The way into one listener for nodes.
 #[derive(Debug)]
-pub struct Gate {
-    nodes: Option<Nodes>,
-    lobby: Lobby,
+pub struct NodeAuthenticator {
+    security: Option<NodeSecurity>,
+    handshakes: PendingHandshakes,
 }
 
-impl Gate {
+impl NodeAuthenticator {
     /// Where nodes come in, protected as `nodes` say.
-    pub fn new(nodes: Option<Nodes>) -> Gate {
-        Gate {
-            nodes,
-            lobby: Lobby::default(),
+    pub fn new(security: Option<NodeSecurity>) -> NodeAuthenticator {
+        NodeAuthenticator {
+            security,
+            handshakes: PendingHandshakes::default(),
         }
     }
 
     /// Lets somebody in who has connected from `address`.
     ///
     /// # Errors
-    /// [`TurnedAway`].
-    pub async fn admit(&self, stream: TcpStream, address: SocketAddr) -> Result<Called, TurnedAway> {
-        let Some(nodes) = &self.nodes else {
-            let stream = Stream::Plain(self.hear(stream).await?);
-            return Ok(Called::new(stream, Caller { address, peer: None }, None));
+    /// [`NodeAuthError`].
+    pub async fn authenticate(
+        &self,
+        stream: TcpStream,
+        address: SocketAddr,
+    ) -> Result<InboundConnection, NodeAuthError> {
+        let Some(security) = &self.security else {
+            let stream = Stream::Plain(self.expect_plaintext(stream).await?);
+            return Ok(InboundConnection::new(
+                stream,
+                Caller { address, peer: None },
+                None,
+            ));
         };
-        let (mut stream, mut peer) = match nodes.tls() {
-            Some(tls) => self.greet_by_tls(stream, nodes, tls).await?,
-            None => (Stream::Plain(self.hear(stream).await?), Peer::anonymous()),
+        let (mut stream, mut peer) = match security.tls() {
+            Some(tls) => self.tls_handshake(stream, security, tls).await?,
+            None => (
+                Stream::Plain(self.expect_plaintext(stream).await?),
+                Peer::anonymous(),
+            ),
         };
-        let mut lasts = None;
-        if let Some(server) = nodes.server() {
-            let entered;
-            (stream, entered) = self.log_in(stream, nodes, server).await?;
-            lasts = entered.lasts;
+        let mut session_lifetime = None;
+        if let Some(server) = security.sasl_server() {
+            let authenticated;
+            (stream, authenticated) = self.sasl_handshake(stream, security, server).await?;
+            session_lifetime = authenticated.session_lifetime;
             // What a certificate says counts no more.
             peer = Peer {
-                principal: entered.principal,
+                principal: authenticated.principal,
                 node: None,
             };
         }
@@ -114,54 +125,57 @@ impl Gate {
             address,
             peer: Some(peer),
         };
-        Ok(Called::new(stream, caller, lasts))
+        Ok(InboundConnection::new(stream, caller, session_lifetime))
     }
 
     /// Has somebody show by TLS who he is, or at least that he may be spoken to.
-    async fn greet_by_tls(
+    async fn tls_handshake(
         &self,
         stream: TcpStream,
-        nodes: &Nodes,
+        security: &NodeSecurity,
         tls: &Arc<Tls>,
-    ) -> Result<(Stream, Peer), TurnedAway> {
+    ) -> Result<(Stream, Peer), NodeAuthError> {
         let refusal = Arc::new(OnceLock::new());
-        let accept = |stream| nodes.accept(stream, tls, refusal.clone());
-        match self.lobby.greet_by(stream, accept).await {
-            Ok(greeted) => Ok(greeted),
-            Err(Refused::PlainText(_)) => Err(TurnedAway::PlainText),
-            Err(Refused::Failed(error)) => Err(match refusal.get() {
-                Some(why) => TurnedAway::Stranger(String::clone(why)),
-                None => failed(error),
+        let accept = |stream| security.accept(stream, tls, refusal.clone());
+        match self.handshakes.accept_tls_with(stream, accept).await {
+            Ok(handshake) => Ok(handshake),
+            Err(TlsAcceptError::PlainText(_)) => Err(NodeAuthError::UnexpectedPlaintext),
+            Err(TlsAcceptError::Failed(error)) => Err(match refusal.get() {
+                Some(reason) => NodeAuthError::UnknownNode(String::clone(reason)),
+                None => handshake_error(error),
             }),
         }
     }
 
-    async fn log_in(
+    async fn sasl_handshake(
         &self,
         mut stream: Stream,
-        nodes: &Nodes,
+        security: &NodeSecurity,
         server: &Arc<SaslServer>,
-    ) -> Result<(Stream, Entered), TurnedAway> {
-        let judge = |who: &Principal| nodes.expect(who);
-        let tried = self.lobby.wait(let_in(&mut stream, server, judge)).await;
-        match tried.map_err(TurnedAway::Failed)? {
-            Ok(entered) => Ok((stream, entered)),
-            Err(NotLoggedIn::Failed(error)) => Err(failed(error)),
-            Err(why) => {
-                part(stream).await;
-                Err(TurnedAway::NotLoggedIn(why))
+    ) -> Result<(Stream, AuthenticatedPeer), NodeAuthError> {
+        let authorize = |principal: &Principal| security.authorize_principal(principal);
+        let result = self
+            .handshakes
+            .run(authenticate_server(&mut stream, server, authorize))
+            .await;
+        match result.map_err(NodeAuthError::Handshake)? {
+            Ok(authenticated) => Ok((stream, authenticated)),
+            Err(SaslAuthError::Io(error)) => Err(handshake_error(error)),
+            Err(reason) => {
+                close_gracefully(stream).await;
+                Err(NodeAuthError::Sasl(reason))
             }
         }
     }
 
     /// Waits for the first byte of somebody who must speak plain text, and leaves it in the connection.
-    async fn hear(&self, stream: TcpStream) -> Result<TcpStream, TurnedAway> {
-        let first = self.lobby.wait(first_byte(&stream)).await;
+    async fn expect_plaintext(&self, stream: TcpStream) -> Result<TcpStream, NodeAuthError> {
+        let first = self.handshakes.run(peek_first_byte(&stream)).await;
         match first.flatten() {
-            Ok(None) | Err(_) => Err(TurnedAway::Left),
-            Ok(Some(HANDSHAKE)) => {
-                answer_tls(stream).await;
-                Err(TurnedAway::Tls)
+            Ok(None) | Err(_) => Err(NodeAuthError::Disconnected),
+            Ok(Some(TLS_HANDSHAKE_BYTE)) => {
+                reject_tls(stream).await;
+                Err(NodeAuthError::UnexpectedTls)
             }
             Ok(Some(_)) => Ok(stream),
         }
@@ -169,16 +183,16 @@ impl Gate {
 }
 
 /// Tells whoever speaks TLS where plain text is spoken, and closes the connection.
-pub async fn answer_tls(mut stream: TcpStream) {
+pub async fn reject_tls(mut stream: TcpStream) {
     // He may have gone.
-    let _ = stream.write_all(&NO_TLS_HERE).await;
-    part(stream).await;
+    let _ = stream.write_all(&TLS_PROTOCOL_ALERT).await;
+    close_gracefully(stream).await;
 }
 
 /// Whoever is gone is no cause for alarm: probes and other nodes look whether somebody listens.
-fn failed(error: io::Error) -> TurnedAway {
+fn handshake_error(error: io::Error) -> NodeAuthError {
     match error.kind() {
-        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => TurnedAway::Left,
-        _ => TurnedAway::Failed(error),
+        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => NodeAuthError::Disconnected,
+        _ => NodeAuthError::Handshake(error),
     }
 }

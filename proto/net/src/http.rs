@@ -23,42 +23,42 @@ const PAGE_BYTES_MAX: usize = 64 << 20;
 ///
 /// # Errors
 /// Why none came within `patience` and `bytes_max`, for people.
-pub async fn ask(
+pub async fn send_request(
     (host, port): (&str, u16),
     tls: Option<&Arc<Tls>>,
     request: Request<Bytes>,
-    patience: Duration,
-    bytes_max: usize,
+    timeout: Duration,
+    max_bytes: usize,
 ) -> Result<Response<Bytes>, String> {
-    let asking = async {
-        let stream = dial(host, port, patience)
+    let request_future = async {
+        let stream = dial(host, port, timeout)
             .await
             .map_err(|error| error.to_string())?;
         let stream = match tls {
             None => Stream::Plain(stream),
             Some(tls) => {
-                let protected = Stream::protect(stream, host, tls).await;
-                protected.map_err(|error| tls::describe_error(&error))?.0
+                let connected = Stream::connect_tls(stream, host, tls).await;
+                connected.map_err(|error| tls::describe_error(&error))?.0
             }
         };
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
             .await
-            .map_err(|error| in_words(&error))?;
+            .map_err(|error| describe_error(&error))?;
         // It ends with the answer, or when nobody waits for that any more.
         tokio::spawn(connection);
         let response = sender.send_request(request.map(Full::new)).await;
-        let (head, content) = response.map_err(|error| in_words(&error))?.into_parts();
-        let content = Limited::new(content, bytes_max).collect().await;
-        let content = content.map_err(|error| format!("the answer does not come whole: {error}"))?;
-        Ok(Response::from_parts(head, content.to_bytes()))
+        let (head, body) = response.map_err(|error| describe_error(&error))?.into_parts();
+        let body = Limited::new(body, max_bytes).collect().await;
+        let body = body.map_err(|error| format!("the answer does not come whole: {error}"))?;
+        Ok(Response::from_parts(head, body.to_bytes()))
     };
-    in_time(patience, asking).await?
+    with_timeout(timeout, request_future).await?
 }
 
 /// Sends a plain HTTP GET, and returns the status and the body as text.
 ///
 /// # Errors
-/// As [`ask`].
+/// As [`send_request`].
 pub async fn get(
     address: (&str, u16),
     path: &str,
@@ -68,7 +68,7 @@ pub async fn get(
         .header("host", format_host_port(address.0, address.1))
         .body(Bytes::new());
     let request = request.map_err(|error| error.to_string())?;
-    let response = ask(address, None, request, timeout, PAGE_BYTES_MAX).await?;
+    let response = send_request(address, None, request, timeout, PAGE_BYTES_MAX).await?;
     Ok((
         response.status(),
         String::from_utf8_lossy(response.body()).into_owned(),
@@ -88,13 +88,13 @@ pub fn block_on<T: Send>(request: impl Future<Output = Result<T, String>> + Send
     joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-pub(crate) async fn in_time<T>(patience: Duration, what: impl Future<Output = T>) -> Result<T, String> {
-    let silent = |_| format!("nothing came within {} s", patience.as_secs_f32());
-    tokio::time::timeout(patience, what).await.map_err(silent)
+pub(crate) async fn with_timeout<T>(timeout: Duration, future: impl Future<Output = T>) -> Result<T, String> {
+    let timed_out = |_| format!("nothing came within {} s", timeout.as_secs_f32());
+    tokio::time::timeout(timeout, future).await.map_err(timed_out)
 }
 
 /// What hyper says of an error leaves out why.
-fn in_words(error: &hyper::Error) -> String {
+fn describe_error(error: &hyper::Error) -> String {
     match std::error::Error::source(error) {
         Some(source) => format!("{error}: {source}"),
         None => error.to_string(),

@@ -10,16 +10,16 @@ use std::task::Poll;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::dial::prepare;
+use crate::dial::configure_socket;
 
 /// Connections that may wait to be accepted.
 const BACKLOG: i32 = 1024;
 /// How many ports are tried until one is free at every address.
-const ATTEMPTS: usize = 16;
+const BIND_ATTEMPTS: usize = 16;
 
 /// Sockets at every address of a host, which do not listen yet.
 #[derive(Debug)]
-pub struct Bound {
+pub struct BoundSockets {
     sockets: Vec<Socket>,
     addresses: Vec<SocketAddr>,
 }
@@ -29,69 +29,69 @@ pub struct Bound {
 ///
 /// # Errors
 /// The system's: the port is taken at one of them, the name means nothing, no address is this machine's.
-pub fn bind(host: Option<&str>, port: u16) -> io::Result<Bound> {
+pub fn bind(host: Option<&str>, port: u16) -> io::Result<BoundSockets> {
     let Some(host) = host.filter(|host| *host != "::") else {
-        let everywhere = |ip: IpAddr| bound(&[SocketAddr::new(ip, port)]);
+        let bind_wildcard = |ip: IpAddr| bind_all(&[SocketAddr::new(ip, port)]);
         // A machine without IPv6 has the second only.
-        return match everywhere(Ipv6Addr::UNSPECIFIED.into()) {
-            Err(error) if is_not_here(&error) => everywhere(Ipv4Addr::UNSPECIFIED.into()),
+        return match bind_wildcard(Ipv6Addr::UNSPECIFIED.into()) {
+            Err(error) if is_address_unavailable(&error) => bind_wildcard(Ipv4Addr::UNSPECIFIED.into()),
             bound => bound,
         };
     };
     let mut addresses: Vec<SocketAddr> = (host, port).to_socket_addrs()?.collect();
     addresses.dedup();
-    bound(&addresses)
+    bind_all(&addresses)
 }
 
-fn bound(addresses: &[SocketAddr]) -> io::Result<Bound> {
-    for _ in 1..ATTEMPTS {
-        match bound_once(addresses) {
+fn bind_all(addresses: &[SocketAddr]) -> io::Result<BoundSockets> {
+    for _ in 1..BIND_ATTEMPTS {
+        match try_bind_all(addresses) {
             // The port that the system chose at the first address is somebody else's at another one.
-            Err(error) if is_any(addresses) && error.kind() == io::ErrorKind::AddrInUse => {}
+            Err(error) if is_ephemeral(addresses) && error.kind() == io::ErrorKind::AddrInUse => {}
             bound => return bound,
         }
     }
-    bound_once(addresses)
+    try_bind_all(addresses)
 }
 
-fn is_any(addresses: &[SocketAddr]) -> bool {
+fn is_ephemeral(addresses: &[SocketAddr]) -> bool {
     addresses.iter().all(|address| address.port() == 0)
 }
 
-fn bound_once(addresses: &[SocketAddr]) -> io::Result<Bound> {
-    let mut found = Bound {
+fn try_bind_all(addresses: &[SocketAddr]) -> io::Result<BoundSockets> {
+    let mut found = BoundSockets {
         sockets: Vec::new(),
         addresses: Vec::new(),
     };
-    let mut elsewhere = io::Error::new(io::ErrorKind::NotFound, "the host has no address");
+    let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the host has no address");
     for address in addresses {
         let mut address = *address;
         if let Some(first) = found.addresses.first().filter(|_| address.port() == 0) {
             address.set_port(first.port());
         }
-        match socket(address) {
+        match bind_socket(address) {
             Ok(socket) => {
                 let address = socket.local_addr()?.as_socket();
                 found.addresses.push(address.ok_or(io::ErrorKind::Unsupported)?);
                 found.sockets.push(socket);
             }
             // Names often have addresses that the machine does not: of another family, or of a load balancer.
-            Err(error) if is_not_here(&error) => elsewhere = error,
+            Err(error) if is_address_unavailable(&error) => last_error = error,
             Err(error) => return Err(error),
         }
     }
     match found.sockets.is_empty() {
-        true => Err(elsewhere),
+        true => Err(last_error),
         false => Ok(found),
     }
 }
 
-fn is_not_here(error: &io::Error) -> bool {
+fn is_address_unavailable(error: &io::Error) -> bool {
     let code = error.raw_os_error().map(rustix::io::Errno::from_raw_os_error);
     error.kind() == io::ErrorKind::AddrNotAvailable || code == Some(rustix::io::Errno::AFNOSUPPORT)
 }
 
-fn socket(address: SocketAddr) -> io::Result<Socket> {
+fn bind_socket(address: SocketAddr) -> io::Result<Socket> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     if address.ip() == IpAddr::from(Ipv6Addr::UNSPECIFIED) {
         socket.set_only_v6(false)?;
@@ -102,7 +102,7 @@ fn socket(address: SocketAddr) -> io::Result<Socket> {
     Ok(socket)
 }
 
-impl Bound {
+impl BoundSockets {
     /// Where it is bound.
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
@@ -117,7 +117,7 @@ impl Bound {
     ///
     /// # Errors
     /// As [`Self::listen`].
-    pub fn at_once(self) -> io::Result<Bound> {
+    pub fn listen_early(self) -> io::Result<BoundSockets> {
         for socket in &self.sockets {
             socket.listen(BACKLOG)?;
         }
@@ -158,11 +158,11 @@ impl Listener {
     }
 
     /// Whether somebody on this machine who dials an address arrives here.
-    pub fn is_at(&self, address: SocketAddr) -> bool {
-        let is_everywhere = |own: &SocketAddr| own.ip().is_unspecified() && own.port() == address.port();
+    pub fn accepts_address(&self, address: SocketAddr) -> bool {
+        let is_wildcard = |local: &SocketAddr| local.ip().is_unspecified() && local.port() == address.port();
         // Only an address of this machine can be bound.
-        let is_own = || UdpSocket::bind((address.ip(), 0)).is_ok();
-        self.addresses.contains(&address) || (self.addresses.iter().any(is_everywhere) && is_own())
+        let is_local = || UdpSocket::bind((address.ip(), 0)).is_ok();
+        self.addresses.contains(&address) || (self.addresses.iter().any(is_wildcard) && is_local())
     }
 
     /// The next connection, and the address of its other end: an IPv4 address as such, whatever socket it came by. May be
@@ -173,10 +173,10 @@ impl Listener {
     pub async fn accept(&mut self) -> io::Result<(TcpStream, SocketAddr)> {
         let (stream, mut peer) = poll_fn(|context| {
             let count = self.sockets.len();
-            for turn in 0..count {
-                let at = (self.next + turn) % count;
-                if let Poll::Ready(accepted) = self.sockets[at].poll_accept(context) {
-                    self.next = at + 1;
+            for step in 0..count {
+                let index = (self.next + step) % count;
+                if let Poll::Ready(accepted) = self.sockets[index].poll_accept(context) {
+                    self.next = index + 1;
                     return Poll::Ready(accepted);
                 }
             }
@@ -184,7 +184,7 @@ impl Listener {
         })
         .await?;
         peer.set_ip(peer.ip().to_canonical());
-        prepare(&stream);
+        configure_socket(&stream);
         Ok((stream, peer))
     }
 }
@@ -196,7 +196,7 @@ mod tests {
     #[tokio::test]
     async fn every_address_is_listened_on_at_one_port() {
         let both = ["127.0.0.1:0", "127.0.0.2:0"].map(|address| address.parse().unwrap());
-        let mut listener = bound(&both).unwrap().listen().unwrap();
+        let mut listener = bind_all(&both).unwrap().listen().unwrap();
         let addresses = listener.addresses().to_vec();
         assert_eq!(addresses.len(), 2);
         assert_eq!(addresses[0].port(), addresses[1].port());
@@ -211,13 +211,13 @@ mod tests {
     fn an_address_of_another_machine_is_left_out_and_a_taken_port_is_not() {
         // 192.0.2.0/24 belongs to nobody.
         let with_other = |port| [([127, 0, 0, 1], port).into(), ([192, 0, 2, 1], port).into()];
-        let found = bound(&with_other(0)).unwrap();
+        let found = bind_all(&with_other(0)).unwrap();
         assert_eq!(found.addresses().len(), 1);
-        assert!(bound(&with_other(0)[1..]).is_err());
+        assert!(bind_all(&with_other(0)[1..]).is_err());
 
         let taken = StdListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let _held = StdListener::bind(taken).unwrap();
-        let refused = bound(&[([127, 0, 0, 2], taken.port()).into(), taken]).unwrap_err();
+        let refused = bind_all(&[([127, 0, 0, 2], taken.port()).into(), taken]).unwrap_err();
         assert_eq!(refused.kind(), io::ErrorKind::AddrInUse);
     }
 
@@ -226,7 +226,7 @@ mod tests {
         let mut listener = bind(None, 0).unwrap().listen().unwrap();
         let port = listener.addresses()[0].port();
         let _client = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
-        let is_at = |ip: [u8; 4], port| listener.is_at((ip, port).into());
+        let is_at = |ip: [u8; 4], port| listener.accepts_address((ip, port).into());
         assert!(is_at([127, 0, 0, 1], port));
         assert!(!is_at([127, 0, 0, 1], port ^ 1));
         assert!(!is_at([192, 0, 2, 1], port), "it is another machine's");

@@ -14,15 +14,15 @@ use tokio::sync::oneshot;
 use crate::stream::Stream;
 
 /// How long a handshake may take; that of a busy client on a bad line takes a second or two.
-const PATIENCE: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many may wait. A newcomer takes the place of whoever waits longest: those who connect and say nothing keep nobody out.
-const WAITING_MAX: usize = 1024;
+const MAX_PENDING: usize = 1024;
 /// The first byte of every connection by TLS.
-pub(crate) const HANDSHAKE: u8 = 0x16;
+pub(crate) const TLS_HANDSHAKE_BYTE: u8 = 0x16;
 
 /// Why somebody was not let in.
 #[derive(Debug)]
-pub enum Refused {
+pub enum TlsAcceptError {
     /// He does not speak TLS. The connection is untouched: the words that he began with are still in it.
     PlainText(TcpStream),
     /// The handshake failed, or took too long; `tls::reason` says it in words.
@@ -31,72 +31,77 @@ pub enum Refused {
 
 /// Those who wait at one listener.
 #[derive(Debug, Default)]
-pub struct Lobby {
-    waiting: Mutex<VecDeque<oneshot::Sender<()>>>,
+pub struct PendingHandshakes {
+    pending: Mutex<VecDeque<oneshot::Sender<()>>>,
 }
 
-impl Lobby {
+impl PendingHandshakes {
     /// Has somebody who has connected show who he is.
     ///
     /// # Errors
-    /// [`Refused`].
-    pub async fn greet(&self, stream: TcpStream, tls: &Arc<Tls>) -> Result<(Stream, Peer), Refused> {
-        self.greet_by(stream, |stream| Stream::accept(stream, tls)).await
+    /// [`TlsAcceptError`].
+    pub async fn accept_tls(
+        &self,
+        stream: TcpStream,
+        tls: &Arc<Tls>,
+    ) -> Result<(Stream, Peer), TlsAcceptError> {
+        self.accept_tls_with(stream, |stream| Stream::accept(stream, tls))
+            .await
     }
 
     /// The same with a handshake of one's own.
-    pub(crate) async fn greet_by<F>(
+    pub(crate) async fn accept_tls_with<F>(
         &self,
         stream: TcpStream,
         accept: impl FnOnce(TcpStream) -> F,
-    ) -> Result<(Stream, Peer), Refused>
+    ) -> Result<(Stream, Peer), TlsAcceptError>
     where
         F: Future<Output = io::Result<(Stream, Peer)>>,
     {
-        let greeted = self.wait(async {
-            let first = first_byte(&stream).await.map_err(Refused::Failed)?;
-            if first.is_some_and(|first| first != HANDSHAKE) {
-                return Err(Refused::PlainText(stream));
+        let handshake = self.run(async {
+            let first = peek_first_byte(&stream).await.map_err(TlsAcceptError::Failed)?;
+            if first.is_some_and(|first| first != TLS_HANDSHAKE_BYTE) {
+                return Err(TlsAcceptError::PlainText(stream));
             }
-            accept(stream).await.map_err(Refused::Failed)
+            accept(stream).await.map_err(TlsAcceptError::Failed)
         });
-        greeted
+        handshake
             .await
-            .unwrap_or_else(|gave_up| Err(Refused::Failed(gave_up)))
+            .unwrap_or_else(|timed_out| Err(TlsAcceptError::Failed(timed_out)))
     }
 
     /// Waits for somebody as long as he may take, and as there is room.
     ///
     /// # Errors
     /// `TimedOut`.
-    pub async fn wait<T>(&self, greeted: impl Future<Output = T>) -> io::Result<T> {
-        let (place, lost) = oneshot::channel();
-        self.take_place(place);
-        let gave_up = |why| Err(io::Error::new(io::ErrorKind::TimedOut, why));
+    pub async fn run<T>(&self, handshake: impl Future<Output = T>) -> io::Result<T> {
+        let (slot, evicted) = oneshot::channel();
+        self.register(slot);
+        let timed_out = |reason| Err(io::Error::new(io::ErrorKind::TimedOut, reason));
         tokio::select! {
             biased;
-            greeted = greeted => Ok(greeted),
-            _ = lost => gave_up("too many connect and do not say who they are"),
-            () = tokio::time::sleep(PATIENCE) => gave_up("it did not say in time who it is"),
+            handshake = handshake => Ok(handshake),
+            _ = evicted => timed_out("too many connect and do not say who they are"),
+            () = tokio::time::sleep(HANDSHAKE_TIMEOUT) => timed_out("it did not say in time who it is"),
         }
     }
 
-    fn take_place(&self, place: oneshot::Sender<()>) {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
-        if WAITING_MAX <= waiting.len() {
-            waiting.retain(|one| !one.is_closed());
+    fn register(&self, slot: oneshot::Sender<()>) {
+        let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+        if MAX_PENDING <= pending.len() {
+            pending.retain(|item| !item.is_closed());
         }
-        if WAITING_MAX <= waiting.len() {
+        if MAX_PENDING <= pending.len() {
             // Dropped: whoever waits for it is told.
-            waiting.pop_front();
+            pending.pop_front();
         }
-        waiting.push_back(place);
+        pending.push_back(slot);
     }
 }
 
 /// What a connection begins with, left in it; `None` where it ended before.
-pub(crate) async fn first_byte(stream: &TcpStream) -> io::Result<Option<u8>> {
+pub(crate) async fn peek_first_byte(stream: &TcpStream) -> io::Result<Option<u8>> {
     let mut first = [0];
-    let seen = stream.peek(&mut first).await?;
-    Ok((seen == 1).then_some(first[0]))
+    let count = stream.peek(&mut first).await?;
+    Ok((count == 1).then_some(first[0]))
 }

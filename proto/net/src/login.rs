@@ -14,103 +14,105 @@ use sasl::{AuthenticatedUser, Refusal, SaslClient, SaslServer, SaslStep, ServerE
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 /// What begins an answer.
-const GO_ON: u8 = 0;
-const IS_IN: u8 = 1;
-const REFUSED: u8 = 2;
+const STATUS_CONTINUE: u8 = 0;
+const STATUS_OK: u8 = 1;
+const STATUS_FAILED: u8 = 2;
 
 /// No mechanism has a name as long as this, and no answer is as long as that.
-const NAME_BYTES_MAX: u32 = 64;
-const ANSWER_BYTES_MAX: u32 = 64 * 1024;
+const MAX_MECHANISM_BYTES: u32 = 64;
+const MAX_RESPONSE_BYTES: u32 = 64 * 1024;
 /// With this, gRPC begins where nobody logs in.
-const HTTP2: u32 = u32::from_be_bytes(*b"PRI ");
+const HTTP2_PREFACE: u32 = u32::from_be_bytes(*b"PRI ");
 
 /// Why somebody who should log in does not come in.
 #[derive(Debug)]
-pub enum NotLoggedIn {
+pub enum SaslAuthError {
     /// He speaks gRPC at once.
-    NotTried,
+    NotAttempted,
     /// He wants to log in by a mechanism that is not enabled, and has been told so.
-    Mechanism(String),
+    UnsupportedMechanism(String),
     /// He was refused, and has been told so.
-    Refused(String),
+    Rejected(String),
     /// He logged in, may not come in, and has been told so.
-    Stranger(String),
+    UnknownNode(String),
     /// The connection failed.
-    Failed(io::Error),
+    Io(io::Error),
 }
 
-impl NotLoggedIn {
+impl SaslAuthError {
     /// The reason in a word, for whoever counts.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
-            NotLoggedIn::NotTried => "no_login",
-            NotLoggedIn::Mechanism(_) => "mechanism",
-            NotLoggedIn::Refused(_) => "login",
-            NotLoggedIn::Stranger(_) => "no_node",
-            NotLoggedIn::Failed(_) => "handshake",
+            SaslAuthError::NotAttempted => "no_login",
+            SaslAuthError::UnsupportedMechanism(_) => "mechanism",
+            SaslAuthError::Rejected(_) => "login",
+            SaslAuthError::UnknownNode(_) => "no_node",
+            SaslAuthError::Io(_) => "handshake",
         }
     }
 }
 
-impl fmt::Display for NotLoggedIn {
+impl fmt::Display for SaslAuthError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            NotLoggedIn::NotTried => f.write_str(
+            SaslAuthError::NotAttempted => f.write_str(
                 "it does not log in, and this listener speaks SASL; set listener.security.protocol.map and sasl.* there as here",
             ),
-            NotLoggedIn::Mechanism(why) | NotLoggedIn::Refused(why) | NotLoggedIn::Stranger(why) => {
-                f.write_str(why)
+            SaslAuthError::UnsupportedMechanism(reason) | SaslAuthError::Rejected(reason) | SaslAuthError::UnknownNode(reason) => {
+                f.write_str(reason)
             }
-            NotLoggedIn::Failed(error) => error.fmt(f),
+            SaslAuthError::Io(error) => error.fmt(f),
         }
     }
 }
 
-impl From<io::Error> for NotLoggedIn {
-    fn from(error: io::Error) -> NotLoggedIn {
-        NotLoggedIn::Failed(error)
+impl From<io::Error> for SaslAuthError {
+    fn from(error: io::Error) -> SaslAuthError {
+        SaslAuthError::Io(error)
     }
 }
 
 /// Somebody who has logged in.
 #[derive(Debug)]
-pub struct Entered {
+pub struct AuthenticatedPeer {
     /// Who he is.
     pub principal: Principal,
     /// For how long, if not for as long as the connection.
-    pub lasts: Option<Duration>,
+    pub session_lifetime: Option<Duration>,
 }
 
 /// Logs in at whoever was dialled.
 ///
 /// # Errors
 /// `PermissionDenied` with the reason in words when he refuses, or is not who he should be.
-pub async fn log_in(
+pub async fn authenticate_client(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-    login: &SaslClient,
+    sasl_client: &SaslClient,
 ) -> io::Result<()> {
-    let (mut exchange, mut token) = login.start().await.map_err(denied)?;
-    let mut said = frame(login.mechanism().as_bytes());
+    let (mut exchange, mut token) = sasl_client.start().await.map_err(denied)?;
+    let mut output = encode_frame(sasl_client.mechanism().as_bytes());
     loop {
-        said.extend(frame(&token));
-        stream.write_all(&said).await?;
+        output.extend(encode_frame(&token));
+        stream.write_all(&output).await?;
         stream.flush().await?;
-        said.clear();
-        let answer = read(stream, ANSWER_BYTES_MAX).await.map_err(no_answer)?;
-        let next = match answer.split_first() {
-            Some((&GO_ON, challenge)) => exchange.evaluate_challenge(challenge).map_err(denied)?,
-            Some((&IS_IN, last)) => {
+        output.clear();
+        let response = read_frame(stream, MAX_RESPONSE_BYTES)
+            .await
+            .map_err(map_read_error)?;
+        let next = match response.split_first() {
+            Some((&STATUS_CONTINUE, challenge)) => exchange.evaluate_challenge(challenge).map_err(denied)?,
+            Some((&STATUS_OK, last)) => {
                 // Only now is it known that he is who he should be.
                 return match exchange.evaluate_challenge(last).map_err(denied)? {
                     None => Ok(()),
                     Some(_) => Err(denied("the other end ended the login too early")),
                 };
             }
-            Some((&REFUSED, why)) => {
-                let why = String::from_utf8_lossy(why);
+            Some((&STATUS_FAILED, reason)) => {
+                let reason = String::from_utf8_lossy(reason);
                 return Err(denied(format!(
                     "the other end refuses the login: {}",
-                    why.escape_debug()
+                    reason.escape_debug()
                 )));
             }
             _ => return Err(denied("the other end answers a login in a way that is not known")),
@@ -120,8 +122,8 @@ pub async fn log_in(
 }
 
 /// A server of gRPC that knows of no logins says something else, or hangs up.
-fn no_answer(error: io::Error) -> io::Error {
-    match error.kind() == io::ErrorKind::UnexpectedEof || too_long(&error).is_some() {
+fn map_read_error(error: io::Error) -> io::Error {
+    match error.kind() == io::ErrorKind::UnexpectedEof || oversized_length(&error).is_some() {
         true => denied(
             "the other end does not answer a login; does its listener speak SASL (listener.security.protocol.map)?",
         ),
@@ -132,62 +134,64 @@ fn no_answer(error: io::Error) -> io::Error {
 /// Has somebody log in who has dialled; `judge` says whether he may come in. Whoever is refused is told so, late.
 ///
 /// # Errors
-/// [`NotLoggedIn`].
-pub async fn let_in(
+/// [`SaslAuthError`].
+pub async fn authenticate_server(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     server: &Arc<SaslServer>,
-    judge: impl FnOnce(&Principal) -> Result<(), String>,
-) -> Result<Entered, NotLoggedIn> {
-    let name = match read(stream, NAME_BYTES_MAX).await {
-        Err(error) if too_long(&error) == Some(HTTP2) => return Err(NotLoggedIn::NotTried),
+    authorize: impl FnOnce(&Principal) -> Result<(), String>,
+) -> Result<AuthenticatedPeer, SaslAuthError> {
+    let name = match read_frame(stream, MAX_MECHANISM_BYTES).await {
+        Err(error) if oversized_length(&error) == Some(HTTP2_PREFACE) => {
+            return Err(SaslAuthError::NotAttempted);
+        }
         name => String::from_utf8_lossy(&name?).into_owned(),
     };
-    let (told, why) = match server.start(&name) {
+    let (message, reason) = match server.start(&name) {
         None => {
-            let why = not_enabled(&name, server);
-            (why.clone(), NotLoggedIn::Mechanism(why))
+            let reason = unsupported_mechanism_message(&name, server);
+            (reason.clone(), SaslAuthError::UnsupportedMechanism(reason))
         }
-        Some(exchange) => match judged(stream, server, exchange).await? {
+        Some(exchange) => match run_exchange(stream, server, exchange).await? {
             Err(refusal) => {
-                let why = for_the_operator(&refusal);
-                (refusal.client_message, NotLoggedIn::Refused(why))
+                let reason = failure_log_message(&refusal);
+                (refusal.client_message, SaslAuthError::Rejected(reason))
             }
-            Ok((last, entered)) => match judge(&entered.principal) {
-                Err(why) => (why.clone(), NotLoggedIn::Stranger(why)),
+            Ok((last, authenticated)) => match authorize(&authenticated.principal) {
+                Err(reason) => (reason.clone(), SaslAuthError::UnknownNode(reason)),
                 Ok(()) => {
-                    answer(stream, IS_IN, &last).await?;
-                    return Ok(entered);
+                    write_response(stream, STATUS_OK, &last).await?;
+                    return Ok(authenticated);
                 }
             },
         },
     };
     tokio::time::sleep(server.settings().failure_delay).await;
     // He may have gone.
-    let _ = answer(stream, REFUSED, told.as_bytes()).await;
-    Err(why)
+    let _ = write_response(stream, STATUS_FAILED, message.as_bytes()).await;
+    Err(reason)
 }
 
-fn not_enabled(name: &str, server: &SaslServer) -> String {
-    let enabled = server.settings().mechanisms.iter().map(|one| one.name());
+fn unsupported_mechanism_message(name: &str, server: &SaslServer) -> String {
+    let enabled = server.settings().mechanisms.iter().map(|item| item.name());
     let enabled = enabled.collect::<Vec<_>>().join(", ");
     let name = name.escape_debug();
     format!("{name} is not among the mechanisms of this listener, {enabled} (sasl.enabled.mechanisms)")
 }
 
-fn for_the_operator(refusal: &Refusal) -> String {
-    let why = &refusal.reason;
+fn failure_log_message(refusal: &Refusal) -> String {
+    let reason = &refusal.reason;
     match &refusal.user {
-        Some(user) => format!("the login of {} failed: {why}", user.escape_debug()),
-        None => format!("the login failed: {why}"),
+        Some(user) => format!("the login of {} failed: {reason}", user.escape_debug()),
+        None => format!("the login failed: {reason}"),
     }
 }
 
 /// Hears all tokens; gives who he is, with the last word to him.
-async fn judged(
+async fn run_exchange(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     server: &SaslServer,
     mut exchange: ServerExchange,
-) -> io::Result<Result<(Vec<u8>, Entered), Refusal>> {
+) -> io::Result<Result<(Vec<u8>, AuthenticatedPeer), Refusal>> {
     let clock = OsClock::new();
     let configured = server
         .settings()
@@ -195,57 +199,69 @@ async fn judged(
         .get(&exchange.mechanism())
         .copied();
     loop {
-        let token = read(stream, server.settings().receive_bytes_max).await?;
+        let token = read_frame(stream, server.settings().receive_bytes_max).await?;
         match exchange.evaluate_response(&token, clock.wall()) {
-            SaslStep::Challenge(challenge) => answer(stream, GO_ON, &challenge).await?,
+            SaslStep::Challenge(challenge) => write_response(stream, STATUS_CONTINUE, &challenge).await?,
             SaslStep::Authenticated(
                 last,
                 AuthenticatedUser {
                     principal,
-                    expires_at: ends,
+                    expires_at,
                 },
             ) => {
-                let left = |ends: WallMs| u64::try_from(ends.0.saturating_sub(clock.wall().0)).unwrap_or(0);
-                let left = ends.map(|ends| Duration::from_millis(left(ends)));
-                let lasts = left.into_iter().chain(configured).min();
-                return Ok(Ok((last, Entered { principal, lasts })));
+                let remaining = |expires_at: WallMs| {
+                    u64::try_from(expires_at.0.saturating_sub(clock.wall().0)).unwrap_or(0)
+                };
+                let remaining = expires_at.map(|expires_at| Duration::from_millis(remaining(expires_at)));
+                let session_lifetime = remaining.into_iter().chain(configured).min();
+                return Ok(Ok((
+                    last,
+                    AuthenticatedPeer {
+                        principal,
+                        session_lifetime,
+                    },
+                )));
             }
             SaslStep::Rejected(refusal) => return Ok(Err(refusal)),
         }
     }
 }
 
-async fn answer(stream: &mut (impl AsyncWrite + Unpin), standing: u8, with: &[u8]) -> io::Result<()> {
+async fn write_response(
+    stream: &mut (impl AsyncWrite + Unpin),
+    status: u8,
+    payload: &[u8],
+) -> io::Result<()> {
     stream
-        .write_all(&frame(&[&[standing][..], with].concat()))
+        .write_all(&encode_frame(&[&[status][..], payload].concat()))
         .await?;
     stream.flush().await
 }
 
-fn frame(content: &[u8]) -> Vec<u8> {
+fn encode_frame(payload: &[u8]) -> Vec<u8> {
     let length =
-        u32::try_from(content.len()).expect("a token is no longer than what came in, or what a file holds");
-    [&length.to_be_bytes()[..], content].concat()
+        u32::try_from(payload.len()).expect("a token is no longer than what came in, or what a file holds");
+    [&length.to_be_bytes()[..], payload].concat()
 }
 
 /// The next frame. What it says of its length is believed only as far as bytes come.
-async fn read(stream: &mut (impl AsyncRead + Unpin), bytes_max: u32) -> io::Result<Vec<u8>> {
+async fn read_frame(stream: &mut (impl AsyncRead + Unpin), max_bytes: u32) -> io::Result<Vec<u8>> {
     let length = stream.read_u32().await?;
-    if bytes_max < length {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, TooLong(length)));
+    if max_bytes < length {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, FrameTooLong(length)));
     }
-    let mut content = Vec::new();
-    stream.take(length.into()).read_to_end(&mut content).await?;
-    match content.len() == length as usize {
-        true => Ok(content),
+    let mut payload = Vec::new();
+    stream.take(length.into()).read_to_end(&mut payload).await?;
+    match payload.len() == length as usize {
+        true => Ok(payload),
         false => Err(io::ErrorKind::UnexpectedEof.into()),
     }
 }
 
 #[derive(Debug)]
-struct TooLong(u32);
+struct FrameTooLong(u32);
 
-impl fmt::Display for TooLong {
+impl fmt::Display for FrameTooLong {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -255,11 +271,11 @@ impl fmt::Display for TooLong {
     }
 }
 
-impl std::error::Error for TooLong {}
+impl std::error::Error for FrameTooLong {}
 
 /// The length that a frame would have had.
-fn too_long(error: &io::Error) -> Option<u32> {
-    let inner = error.get_ref()?.downcast_ref::<TooLong>()?;
+fn oversized_length(error: &io::Error) -> Option<u32> {
+    let inner = error.get_ref()?.downcast_ref::<FrameTooLong>()?;
     Some(inner.0)
 }
 

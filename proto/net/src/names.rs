@@ -6,19 +6,19 @@ use dns_lookup::{getaddrinfo, getnameinfo};
 
 /// The name under which others look this machine up: the canonical one of its host name, as Java finds it; the host name itself
 /// where nothing says more. Asks the resolver, and so may take its time.
-pub fn canonical_name() -> String {
-    let own = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    canonical_of(&own).unwrap_or(own)
+pub fn canonical_hostname() -> String {
+    let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    resolve_canonical(&hostname).unwrap_or(hostname)
 }
 
 /// The name of the first address of a host, if that name leads back to the address.
-fn canonical_of(host: &str) -> Option<String> {
+fn resolve_canonical(host: &str) -> Option<String> {
     let addresses = |name: &str| {
         let found = getaddrinfo(Some(name), None, None).ok()?;
         Some(
             found
                 .filter_map(Result::ok)
-                .map(|one| one.sockaddr.ip())
+                .map(|item| item.sockaddr.ip())
                 .collect::<Vec<_>>(),
         )
     };
@@ -29,14 +29,14 @@ fn canonical_of(host: &str) -> Option<String> {
 }
 
 /// An address as Java shows that of a connection: `/127.0.0.1`, `/0:0:0:0:0:0:0:1`.
-pub fn shown_as_java(address: IpAddr) -> String {
+pub fn format_like_java(address: IpAddr) -> String {
     match address.to_canonical() {
         IpAddr::V4(address) => format!("/{address}"),
-        IpAddr::V6(address) => format!("/{}", in_full(address)),
+        IpAddr::V6(address) => format!("/{}", expand_ipv6(address)),
     }
 }
 
-fn in_full(address: Ipv6Addr) -> String {
+fn expand_ipv6(address: Ipv6Addr) -> String {
     address.segments().map(|segment| format!("{segment:x}")).join(":")
 }
 
@@ -52,12 +52,12 @@ mod tests {
             ("::1", "/0:0:0:0:0:0:0:1"),
             ("2001:db8::a0:1", "/2001:db8:0:0:0:0:a0:1"),
         ] {
-            assert_eq!(shown_as_java(address.parse().unwrap()), shown);
+            assert_eq!(format_like_java(address.parse().unwrap()), shown);
         }
     }
 
     #[test]
     fn a_machine_is_called_something() {
-        assert!(!canonical_name().is_empty());
+        assert!(!canonical_hostname().is_empty());
     }
 }

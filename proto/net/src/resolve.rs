@@ -13,66 +13,67 @@ use parking_lot::Mutex;
 use tokio::sync::broadcast;
 
 /// Questions that may be open for one name. More than one, for a question may have been lost.
-const OPEN_MAX: usize = 4;
+const MAX_IN_FLIGHT: usize = 4;
 
-type Name = (String, u16);
-type Answer = Result<Vec<SocketAddr>, (io::ErrorKind, String)>;
+type HostPort = (String, u16);
+type LookupResult = Result<Vec<SocketAddr>, (io::ErrorKind, String)>;
 
 /// How many questions are open for each name, and where their answers go.
-static OPEN: Mutex<BTreeMap<Name, (usize, broadcast::Sender<Answer>)>> = Mutex::new(BTreeMap::new());
+static IN_FLIGHT: Mutex<BTreeMap<HostPort, (usize, broadcast::Sender<LookupResult>)>> =
+    Mutex::new(BTreeMap::new());
 
 /// The addresses that a host has now.
 ///
 /// # Errors
 /// The resolver's; `TimedOut` when it says nothing within `patience`.
-pub async fn resolve(host: &str, port: u16, patience: Duration) -> io::Result<Vec<SocketAddr>> {
+pub async fn resolve(host: &str, port: u16, timeout: Duration) -> io::Result<Vec<SocketAddr>> {
     if let Ok(address) = host.parse::<IpAddr>() {
         return Ok(vec![SocketAddr::new(address, port)]);
     }
-    let mut answers = ask((host.to_owned(), port), |name| {
+    let mut results = start_lookup((host.to_owned(), port), |name| {
         Ok(name.to_socket_addrs()?.collect())
     })?;
-    let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "the name is not resolved in time");
+    let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "the name is not resolved in time");
     let first = async {
         loop {
-            match answers.recv().await {
+            match results.recv().await {
                 // There is a newer one.
                 Err(broadcast::error::RecvError::Lagged(_)) => {}
-                answer => return answer.map_err(io::Error::other),
+                result => return result.map_err(io::Error::other),
             }
         }
     };
-    let answer = tokio::time::timeout(patience, first).await.map_err(silent)??;
-    answer.map_err(|(kind, why)| io::Error::new(kind, why))
+    let result = tokio::time::timeout(timeout, first).await.map_err(timed_out)??;
+    result.map_err(|(kind, reason)| io::Error::new(kind, reason))
 }
 
 /// Asks, unless enough others have; gives the answers from now on.
-fn ask(
-    name: Name,
-    resolver: impl FnOnce(&Name) -> io::Result<Vec<SocketAddr>> + Send + 'static,
-) -> io::Result<broadcast::Receiver<Answer>> {
-    let mut open = OPEN.lock();
-    let (count, answers) = open
+fn start_lookup(
+    name: HostPort,
+    resolver: impl FnOnce(&HostPort) -> io::Result<Vec<SocketAddr>> + Send + 'static,
+) -> io::Result<broadcast::Receiver<LookupResult>> {
+    let mut in_flight = IN_FLIGHT.lock();
+    let (count, results) = in_flight
         .entry(name.clone())
         .or_insert_with(|| (0, broadcast::Sender::new(1)));
-    if *count < OPEN_MAX {
+    if *count < MAX_IN_FLIGHT {
         let thread = std::thread::Builder::new().name("resolve".into());
-        thread.spawn(move || answered(&name, resolver(&name)))?;
+        thread.spawn(move || finish_lookup(&name, resolver(&name)))?;
         *count += 1;
     }
-    Ok(answers.subscribe())
+    Ok(results.subscribe())
 }
 
-fn answered(name: &Name, answer: io::Result<Vec<SocketAddr>>) {
-    let mut open = OPEN.lock();
-    let Some((count, answers)) = open.get_mut(name) else {
+fn finish_lookup(name: &HostPort, result: io::Result<Vec<SocketAddr>>) {
+    let mut in_flight = IN_FLIGHT.lock();
+    let Some((count, results)) = in_flight.get_mut(name) else {
         return;
     };
     // All may have given up.
-    let _ = answers.send(answer.map_err(|error| (error.kind(), error.to_string())));
+    let _ = results.send(result.map_err(|error| (error.kind(), error.to_string())));
     *count -= 1;
     if *count == 0 {
-        open.remove(name);
+        in_flight.remove(name);
     }
 }
 
@@ -88,25 +89,25 @@ mod tests {
 
     #[test]
     fn a_silent_resolver_holds_few_threads_and_its_late_answer_serves_a_later_dial() {
-        let question = |_| {
+        let request = |_| {
             let (speak, silence) = mpsc::channel();
-            let answers = ask(("slow".into(), 1), move |_| {
+            let results = start_lookup(("slow".into(), 1), move |_| {
                 silence.recv().map_err(io::Error::other)
             });
-            (speak, answers.unwrap())
+            (speak, results.unwrap())
         };
-        let (speakers, mut dials): (Vec<_>, Vec<_>) = (0..100).map(question).unzip();
+        let (speakers, mut dials): (Vec<_>, Vec<_>) = (0..100).map(request).unzip();
         speakers[0].send(at(7)).unwrap();
         assert_eq!(dials[99].blocking_recv().unwrap(), Ok(at(7)));
         let still_asking = speakers[1..].iter().filter(|speak| speak.send(at(8)).is_ok());
-        assert_eq!(still_asking.count(), OPEN_MAX - 1);
+        assert_eq!(still_asking.count(), MAX_IN_FLIGHT - 1);
     }
 
     #[test]
     fn no_answer_is_remembered() {
         for last in [1, 2] {
-            let mut answers = ask(("moving".into(), 1), move |_| Ok(at(last))).unwrap();
-            assert_eq!(answers.blocking_recv().unwrap(), Ok(at(last)));
+            let mut results = start_lookup(("moving".into(), 1), move |_| Ok(at(last))).unwrap();
+            assert_eq!(results.blocking_recv().unwrap(), Ok(at(last)));
         }
     }
 }

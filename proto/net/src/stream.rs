@@ -15,7 +15,7 @@ use rustls::{Connection, ServerConfig};
 use tls::{Peer, Tls};
 
 /// How long the last word may take to reach the other end.
-const LAST_WORD: Duration = Duration::from_secs(1);
+const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A connection.
 #[derive(Debug)]
@@ -33,11 +33,11 @@ impl Stream {
     /// Why it is refused.
     pub async fn accept(stream: TcpStream, tls: &Tls) -> io::Result<(Stream, Peer)> {
         let config = tls.server().ok_or(io::ErrorKind::Unsupported)?;
-        Stream::accept_by(stream, config, tls).await
+        Stream::accept_with(stream, config, tls).await
     }
 
     /// The same by a configuration that `tls` gave.
-    pub(crate) async fn accept_by(
+    pub(crate) async fn accept_with(
         stream: TcpStream,
         config: Arc<ServerConfig>,
         tls: &Tls,
@@ -46,7 +46,7 @@ impl Stream {
         let stream = match accepted {
             Ok(stream) => stream,
             Err((error, stream)) => {
-                part(stream).await;
+                close_gracefully(stream).await;
                 return Err(error);
             }
         };
@@ -60,7 +60,7 @@ impl Stream {
     ///
     /// # Errors
     /// Why the other end is not trusted, or does not trust this one.
-    pub async fn protect(stream: TcpStream, host: &str, tls: &Tls) -> io::Result<(Stream, Peer)> {
+    pub async fn connect_tls(stream: TcpStream, host: &str, tls: &Tls) -> io::Result<(Stream, Peer)> {
         // No certificate names the interface by which an address is reached (`fe80::1%eth0`).
         let host = host.split('%').next().unwrap_or(host);
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
@@ -82,18 +82,18 @@ impl Stream {
 
 /// Closes a connection whose last word the other end must hear: were anything of it left unread here, the system would take that
 /// word back.
-pub(crate) async fn part(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
-    let ending = async {
+pub(crate) async fn close_gracefully(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
+    let drain = async {
         stream.shutdown().await?;
         while stream.read(&mut [0; 1024]).await? != 0 {}
         io::Result::Ok(())
     };
     // Whoever does not close his end, or has gone, is not waited for.
-    let _ = tokio::time::timeout(LAST_WORD, ending).await;
+    let _ = tokio::time::timeout(LINGER_TIMEOUT, drain).await;
 }
 
 /// With TLS 1.3 whoever connects hears only now that he was refused. Those who pass an error on keep nothing of it but its words.
-fn in_words(error: io::Error) -> io::Error {
+fn describe_tls_error(error: io::Error) -> io::Error {
     match error.kind() {
         io::ErrorKind::InvalidData => io::Error::new(error.kind(), tls::describe_error(&error)),
         _ => error,
@@ -123,7 +123,7 @@ impl AsyncRead for Stream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Stream::Plain(stream) => Pin::new(stream).poll_read(cx, buf),
-            Stream::Tls(stream) => Pin::new(stream).poll_read(cx, buf).map_err(in_words),
+            Stream::Tls(stream) => Pin::new(stream).poll_read(cx, buf).map_err(describe_tls_error),
         }
     }
 }

@@ -5,26 +5,26 @@ use std::time::Duration;
 
 use metadata::config::{ClientAuth, Secret, Store, TlsSettings, TlsVersion};
 use metadata::principal::Principal;
-use net::{Called, Gate, Listener, Nodes, Stream, TurnedAway};
+use net::{InboundConnection, Listener, NodeAuthError, NodeAuthenticator, NodeSecurity, Stream};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use rustls::AlertDescription;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-struct Authority(CertifiedIssuer<'static, KeyPair>);
+struct TestCa(CertifiedIssuer<'static, KeyPair>);
 
-impl Authority {
-    fn new() -> Authority {
+impl TestCa {
+    fn new() -> TestCa {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, "authority");
-        Authority(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
+        TestCa(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
     }
 
     /// Somebody called `CN=name`, who takes `CN=node` and `CN=other node` for nodes.
-    fn nodes(&self, name: &str, versions: &[TlsVersion]) -> Nodes {
+    fn node_security(&self, name: &str, versions: &[TlsVersion]) -> NodeSecurity {
         let mut params = CertificateParams::new(vec!["127.0.0.1".into()]).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
         let key = KeyPair::generate().unwrap();
@@ -44,7 +44,7 @@ impl Authority {
             allow_dn_changes: false,
             allow_san_changes: false,
         };
-        Nodes::open(
+        NodeSecurity::open(
             &settings,
             &[Principal::user("CN=node"), Principal::user("CN=other node")],
         )
@@ -53,46 +53,49 @@ impl Authority {
 }
 
 /// What the gate says to the one who connects, beside what `client` makes of it.
-async fn meet<T>(gate: Gate, client: impl AsyncFnOnce(TcpStream) -> T) -> (Result<Called, TurnedAway>, T) {
+async fn run_handshake<T>(
+    authenticator: NodeAuthenticator,
+    client: impl AsyncFnOnce(TcpStream) -> T,
+) -> (Result<InboundConnection, NodeAuthError>, T) {
     let mut listener: Listener = net::bind(Some("127.0.0.1"), 0).unwrap().listen().unwrap();
     let stream = TcpStream::connect(listener.addresses()[0]).await.unwrap();
     let admitted = async {
         let (stream, address) = listener.accept().await.unwrap();
-        gate.admit(stream, address).await
+        authenticator.authenticate(stream, address).await
     };
-    let met = async { tokio::join!(admitted, client(stream)) };
-    tokio::time::timeout(PATIENCE, met)
+    let joined = async { tokio::join!(admitted, client(stream)) };
+    tokio::time::timeout(TEST_TIMEOUT, joined)
         .await
         .expect("both come to an end")
 }
 
 /// Speaks as a node, and waits for a word.
-async fn speak(nodes: &Nodes, stream: TcpStream) -> io::Result<usize> {
-    let (mut stream, _) = nodes.protect(stream, "127.0.0.1").await?;
+async fn connect_and_read(security: &NodeSecurity, stream: TcpStream) -> io::Result<usize> {
+    let (mut stream, _) = security.connect_tls(stream, "127.0.0.1").await?;
     stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await?;
     stream.read(&mut [0; 1]).await
 }
 
 /// Whether somebody was sent this fatal alert.
-fn is_told(heard: &io::Result<usize>, alert: AlertDescription) -> bool {
-    let told = io::Error::new(io::ErrorKind::InvalidData, rustls::Error::AlertReceived(alert));
-    heard
+fn received_alert(received: &io::Result<usize>, alert: AlertDescription) -> bool {
+    let message = io::Error::new(io::ErrorKind::InvalidData, rustls::Error::AlertReceived(alert));
+    received
         .as_ref()
-        .is_err_and(|error| tls::describe_error(error) == tls::describe_error(&told))
+        .is_err_and(|error| tls::describe_error(error) == tls::describe_error(&message))
 }
 
-const BOTH: &[&[TlsVersion]] = &[&[TlsVersion::V1_2], &[TlsVersion::V1_3]];
+const TLS_VERSIONS: &[&[TlsVersion]] = &[&[TlsVersion::V1_2], &[TlsVersion::V1_3]];
 
 #[tokio::test]
 async fn a_node_comes_in_and_is_known() {
-    let authority = Authority::new();
-    for versions in BOTH {
-        let (node, gate) = (
-            authority.nodes("node", versions),
-            authority.nodes("other node", versions),
+    let authority = TestCa::new();
+    for versions in TLS_VERSIONS {
+        let (node, authenticator) = (
+            authority.node_security("node", versions),
+            authority.node_security("other node", versions),
         );
-        let client = async |stream| drop(node.protect(stream, "127.0.0.1").await.unwrap());
-        let (admitted, ()) = meet(Gate::new(Some(gate)), client).await;
+        let client = async |stream| drop(node.connect_tls(stream, "127.0.0.1").await.unwrap());
+        let (admitted, ()) = run_handshake(NodeAuthenticator::new(Some(authenticator)), client).await;
         let caller = admitted.unwrap().caller;
         assert_eq!(caller.peer.unwrap().principal, Principal::user("CN=node"));
     }
@@ -101,46 +104,68 @@ async fn a_node_comes_in_and_is_known() {
 /// It looked to him as if the network failed, and he tried again for ever.
 #[tokio::test]
 async fn a_client_of_the_same_authority_hears_that_he_may_not_come_in() {
-    let authority = Authority::new();
-    for versions in BOTH {
-        let (shop, gate) = (
-            authority.nodes("shop", versions),
-            authority.nodes("node", versions),
+    let authority = TestCa::new();
+    for versions in TLS_VERSIONS {
+        let (shop, authenticator) = (
+            authority.node_security("shop", versions),
+            authority.node_security("node", versions),
         );
-        let (admitted, heard) = meet(Gate::new(Some(gate)), async |stream| speak(&shop, stream).await).await;
-        let Err(TurnedAway::Stranger(why)) = admitted else {
+        let (admitted, received) =
+            run_handshake(NodeAuthenticator::new(Some(authenticator)), async |stream| {
+                connect_and_read(&shop, stream).await
+            })
+            .await;
+        let Err(NodeAuthError::UnknownNode(reason)) = admitted else {
             panic!("{admitted:?}");
         };
         assert!(
-            why.contains("User:CN=shop") && why.contains("super.users"),
-            "{why}"
+            reason.contains("User:CN=shop") && reason.contains("super.users"),
+            "{reason}"
         );
-        assert!(is_told(&heard, AlertDescription::AccessDenied), "{heard:?}");
+        assert!(
+            received_alert(&received, AlertDescription::AccessDenied),
+            "{received:?}"
+        );
     }
 }
 
 #[tokio::test]
 async fn tls_where_plain_text_is_spoken_is_answered_with_an_alert() {
-    let node = Authority::new().nodes("node", BOTH[1]);
-    let (admitted, heard) = meet(Gate::new(None), async |stream| speak(&node, stream).await).await;
-    assert!(matches!(admitted, Err(TurnedAway::Tls)), "{admitted:?}");
-    assert!(is_told(&heard, AlertDescription::ProtocolVersion), "{heard:?}");
+    let node = TestCa::new().node_security("node", TLS_VERSIONS[1]);
+    let (admitted, received) = run_handshake(NodeAuthenticator::new(None), async |stream| {
+        connect_and_read(&node, stream).await
+    })
+    .await;
+    assert!(
+        matches!(admitted, Err(NodeAuthError::UnexpectedTls)),
+        "{admitted:?}"
+    );
+    assert!(
+        received_alert(&received, AlertDescription::ProtocolVersion),
+        "{received:?}"
+    );
 }
 
 #[tokio::test]
 async fn plain_text_where_tls_is_spoken_is_told_apart_from_a_probe() {
-    let authority = Authority::new();
-    let gate = || Gate::new(Some(authority.nodes("node", BOTH[1])));
+    let authority = TestCa::new();
+    let authenticator = || NodeAuthenticator::new(Some(authority.node_security("node", TLS_VERSIONS[1])));
     let speaking = async |mut stream: TcpStream| {
         stream.write_all(b"PRI * HTTP/2.0\r\n\r\n").await.unwrap();
         stream
     };
-    let (admitted, _) = meet(gate(), speaking).await;
-    assert!(matches!(admitted, Err(TurnedAway::PlainText)), "{admitted:?}");
+    let (admitted, _) = run_handshake(authenticator(), speaking).await;
+    assert!(
+        matches!(admitted, Err(NodeAuthError::UnexpectedPlaintext)),
+        "{admitted:?}"
+    );
 
-    for gate in [gate(), Gate::new(None)] {
-        let (admitted, ()) = meet(gate, async |stream| drop(stream)).await;
-        assert!(matches!(admitted, Err(TurnedAway::Left)), "{admitted:?}");
+    for authenticator in [authenticator(), NodeAuthenticator::new(None)] {
+        let (admitted, ()) = run_handshake(authenticator, async |stream| drop(stream)).await;
+        assert!(
+            matches!(admitted, Err(NodeAuthError::Disconnected)),
+            "{admitted:?}"
+        );
     }
 }
 
@@ -150,10 +175,10 @@ async fn in_plain_text_what_was_said_first_is_still_there() {
         stream.write_all(b"PRI").await.unwrap();
         stream
     };
-    let (admitted, _open) = meet(Gate::new(None), saying).await;
-    let mut called = admitted.unwrap();
-    assert!(matches!(called.stream, Stream::Plain(_)));
-    let mut said = [0; 3];
-    called.read_exact(&mut said).await.unwrap();
-    assert_eq!(&said, b"PRI");
+    let (admitted, _open) = run_handshake(NodeAuthenticator::new(None), saying).await;
+    let mut connection = admitted.unwrap();
+    assert!(matches!(connection.stream, Stream::Plain(_)));
+    let mut output = [0; 3];
+    connection.read_exact(&mut output).await.unwrap();
+    assert_eq!(&output, b"PRI");
 }

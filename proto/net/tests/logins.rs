@@ -8,19 +8,19 @@ use std::time::Duration;
 use metadata::access::{ScramCredential, ScramMechanism};
 use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
 use metadata::principal::Principal;
-use net::{Called, Gate, Listener, Nodes, Stream, TurnedAway};
+use net::{InboundConnection, Listener, NodeAuthError, NodeAuthenticator, NodeSecurity, Stream};
 use proptest::prelude::*;
 use sasl::{CredentialProvider, FetchFn, SaslServer};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 const SCRAM: SaslMechanism = SaslMechanism::Scram(ScramMechanism::Sha256);
 
 /// Everybody's password is `secret`.
-struct Everybody;
+struct AnyUserCredentials;
 
-impl CredentialProvider for Everybody {
+impl CredentialProvider for AnyUserCredentials {
     fn scram(&self, _: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         Some(sasl::derive_credential("secret", b"salt", 4096, mechanism))
     }
@@ -31,12 +31,12 @@ fn fetch() -> FetchFn {
 }
 
 /// Where `node` and whoever logs in as `own` are nodes.
-fn gate() -> Gate {
-    gate_for(BTreeMap::new())
+fn authenticator() -> NodeAuthenticator {
+    authenticator_with_sessions(BTreeMap::new())
 }
 
 /// The same where logins last so long.
-fn gate_for(sessions: BTreeMap<SaslMechanism, Duration>) -> Gate {
+fn authenticator_with_sessions(sessions: BTreeMap<SaslMechanism, Duration>) -> NodeAuthenticator {
     let password = || Secret::new("secret");
     let users = ["node", "own", "shop"].map(|name| (name.to_owned(), password()));
     let settings = SaslServerSettings {
@@ -48,91 +48,106 @@ fn gate_for(sessions: BTreeMap<SaslMechanism, Duration>) -> Gate {
         receive_bytes_max: 1024,
         failure_delay: Duration::ZERO,
     };
-    let server = SaslServer::open(&settings, Arc::new(Everybody), &fetch()).unwrap();
+    let server = SaslServer::open(&settings, Arc::new(AnyUserCredentials), &fetch()).unwrap();
     let own = caller("own", "secret", SCRAM);
-    Gate::new(Some(own.with_server(server)))
+    NodeAuthenticator::new(Some(own.with_sasl_server(server)))
 }
 
-fn caller(user: &str, password: &str, mechanism: SaslMechanism) -> Nodes {
-    let login = SaslClientSettings {
+fn caller(user: &str, password: &str, mechanism: SaslMechanism) -> NodeSecurity {
+    let sasl_client = SaslClientSettings {
         mechanism,
         credentials: SaslCredentials::Password {
             user: user.to_owned(),
             password: Secret::new(password),
         },
     };
-    Nodes::new(None, &[Principal::user("node")]).with_login(&login, &fetch())
+    NodeSecurity::new(None, &[Principal::user("node")]).with_sasl_client(&sasl_client, &fetch())
 }
 
 /// What the gate says to the one who connects, beside what `client` makes of it.
-async fn meet<T>(gate: Gate, client: impl AsyncFnOnce(TcpStream) -> T) -> (Result<Called, TurnedAway>, T) {
+async fn run_handshake<T>(
+    authenticator: NodeAuthenticator,
+    client: impl AsyncFnOnce(TcpStream) -> T,
+) -> (Result<InboundConnection, NodeAuthError>, T) {
     let mut listener: Listener = net::bind(Some("127.0.0.1"), 0).unwrap().listen().unwrap();
     let stream = TcpStream::connect(listener.addresses()[0]).await.unwrap();
     let admitted = async {
         let (stream, address) = listener.accept().await.unwrap();
-        gate.admit(stream, address).await
+        authenticator.authenticate(stream, address).await
     };
-    let met = async { tokio::join!(admitted, client(stream)) };
-    tokio::time::timeout(PATIENCE, met)
+    let joined = async { tokio::join!(admitted, client(stream)) };
+    tokio::time::timeout(TEST_TIMEOUT, joined)
         .await
         .expect("both come to an end")
 }
 
-async fn enter(gate: Gate, as_whom: &Nodes) -> (Result<Called, TurnedAway>, io::Result<Stream>) {
-    meet(gate, async |stream| as_whom.enter(stream, "127.0.0.1").await).await
+async fn authenticate(
+    authenticator: NodeAuthenticator,
+    caller: &NodeSecurity,
+) -> (Result<InboundConnection, NodeAuthError>, io::Result<Stream>) {
+    run_handshake(authenticator, async |stream| {
+        caller.handshake(stream, "127.0.0.1").await
+    })
+    .await
 }
 
 #[tokio::test]
 async fn a_node_logs_in_and_is_known_and_then_speaks() {
     for (user, mechanism) in [("node", SaslMechanism::Plain), ("node", SCRAM), ("own", SCRAM)] {
-        let (admitted, entered) = enter(gate(), &caller(user, "secret", mechanism)).await;
-        let (mut called, mut entered) = (admitted.unwrap(), entered.unwrap());
+        let (admitted, authenticated) =
+            authenticate(authenticator(), &caller(user, "secret", mechanism)).await;
+        let (mut connection, mut authenticated) = (admitted.unwrap(), authenticated.unwrap());
         assert_eq!(
-            called.caller.peer.as_ref().unwrap().principal,
+            connection.caller.peer.as_ref().unwrap().principal,
             Principal::user(user)
         );
-        entered.write_all(b"PRI").await.unwrap();
-        let mut said = [0; 3];
-        called.read_exact(&mut said).await.unwrap();
-        assert_eq!(&said, b"PRI");
+        authenticated.write_all(b"PRI").await.unwrap();
+        let mut output = [0; 3];
+        connection.read_exact(&mut output).await.unwrap();
+        assert_eq!(&output, b"PRI");
     }
 }
 
 #[tokio::test]
 async fn a_connection_ends_with_its_login() {
     let short = BTreeMap::from([(SCRAM, Duration::ZERO)]);
-    let (admitted, entered) = enter(gate_for(short), &caller("node", "secret", SCRAM)).await;
-    let (mut called, _open) = (admitted.unwrap(), entered.unwrap());
-    let mut said = Vec::new();
-    let ended = tokio::time::timeout(PATIENCE, called.read_to_end(&mut said)).await;
+    let (admitted, authenticated) = authenticate(
+        authenticator_with_sessions(short),
+        &caller("node", "secret", SCRAM),
+    )
+    .await;
+    let (mut connection, _open) = (admitted.unwrap(), authenticated.unwrap());
+    let mut output = Vec::new();
+    let ended = tokio::time::timeout(TEST_TIMEOUT, connection.read_to_end(&mut output)).await;
     ended.expect("nobody hung up, and yet it ends").unwrap();
 }
 
 #[tokio::test]
 async fn a_wrong_password_is_told_at_both_ends() {
     for mechanism in [SaslMechanism::Plain, SCRAM] {
-        let (admitted, entered) = enter(gate(), &caller("node", "hunter2", mechanism)).await;
-        let turned_away = admitted.unwrap_err();
-        assert_eq!(turned_away.kind(), "login");
-        let (told, heard) = (turned_away.to_string(), entered.unwrap_err().to_string());
-        assert!(told.starts_with("the login of node failed: "), "{told}");
+        let (admitted, authenticated) =
+            authenticate(authenticator(), &caller("node", "hunter2", mechanism)).await;
+        let rejection = admitted.unwrap_err();
+        assert_eq!(rejection.kind(), "login");
+        let (message, received) = (rejection.to_string(), authenticated.unwrap_err().to_string());
+        assert!(message.starts_with("the login of node failed: "), "{message}");
         assert!(
-            heard.starts_with("the other end refuses the login: Authentication failed"),
-            "{heard}"
+            received.starts_with("the other end refuses the login: Authentication failed"),
+            "{received}"
         );
-        assert!(!format!("{told}{heard}").contains("hunter2"));
+        assert!(!format!("{message}{received}").contains("hunter2"));
     }
 }
 
 #[tokio::test]
 async fn a_user_of_clients_is_no_node() {
-    let (admitted, entered) = enter(gate(), &caller("shop", "secret", SCRAM)).await;
-    let turned_away = admitted.unwrap_err();
-    assert_eq!(turned_away.kind(), "no_node");
-    for told in [turned_away.to_string(), entered.unwrap_err().to_string()] {
+    let (admitted, authenticated) = authenticate(authenticator(), &caller("shop", "secret", SCRAM)).await;
+    let rejection = admitted.unwrap_err();
+    assert_eq!(rejection.kind(), "no_node");
+    for message in [rejection.to_string(), authenticated.unwrap_err().to_string()] {
         assert!(
-            told.contains("User:shop is no node of this cluster") && told.contains("super.users"),
-            "{told}"
+            message.contains("User:shop is no node of this cluster") && message.contains("super.users"),
+            "{message}"
         );
     }
 }
@@ -140,14 +155,14 @@ async fn a_user_of_clients_is_no_node() {
 #[tokio::test]
 async fn a_mechanism_that_is_not_enabled_is_told_with_those_that_are() {
     let other = SaslMechanism::Scram(ScramMechanism::Sha512);
-    let (admitted, entered) = enter(gate(), &caller("node", "secret", other)).await;
-    for told in [
+    let (admitted, authenticated) = authenticate(authenticator(), &caller("node", "secret", other)).await;
+    for message in [
         admitted.unwrap_err().to_string(),
-        entered.unwrap_err().to_string(),
+        authenticated.unwrap_err().to_string(),
     ] {
         assert!(
-            told.contains("SCRAM-SHA-512") && told.contains("PLAIN, SCRAM-SHA-256"),
-            "{told}"
+            message.contains("SCRAM-SHA-512") && message.contains("PLAIN, SCRAM-SHA-256"),
+            "{message}"
         );
     }
 }
@@ -161,9 +176,9 @@ async fn who_does_not_log_in_and_who_need_not_are_told_so() {
             .unwrap();
         stream.read(&mut [0; 1]).await
     };
-    let (admitted, _) = meet(gate(), speaking).await;
-    let told = admitted.unwrap_err().to_string();
-    assert!(told.contains("it does not log in"), "{told}");
+    let (admitted, _) = run_handshake(authenticator(), speaking).await;
+    let message = admitted.unwrap_err().to_string();
+    assert!(message.contains("it does not log in"), "{message}");
 
     // What a server of gRPC begins with, and then it leaves.
     let node = caller("node", "secret", SaslMechanism::Plain);
@@ -175,9 +190,9 @@ async fn who_does_not_log_in_and_who_need_not_are_told_so() {
         stream.shutdown().await.unwrap();
         stream
     };
-    let (entered, _stream) = tokio::join!(node.enter(stream, "127.0.0.1"), answering);
-    let heard = entered.unwrap_err().to_string();
-    assert!(heard.contains("does its listener speak SASL"), "{heard}");
+    let (authenticated, _stream) = tokio::join!(node.handshake(stream, "127.0.0.1"), answering);
+    let received = authenticated.unwrap_err().to_string();
+    assert!(received.contains("does its listener speak SASL"), "{received}");
 }
 
 proptest! {
@@ -190,14 +205,14 @@ proptest! {
         tokens in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..40), 0..4),
         rest in prop::collection::vec(any::<u8>(), 0..9),
     ) {
-        let frame = |content: &[u8]| [&u32::try_from(content.len()).unwrap().to_be_bytes()[..], content].concat();
-        let mut said = frame(name);
-        said.extend(tokens.iter().flat_map(|token| frame(token)));
-        said.extend(&rest);
+        let frame = |body: &[u8]| [&u32::try_from(body.len()).unwrap().to_be_bytes()[..], body].concat();
+        let mut output = frame(name);
+        output.extend(tokens.iter().flat_map(|token| frame(token)));
+        output.extend(&rest);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let (admitted, ()) = runtime.block_on(meet(gate(), async |mut stream: TcpStream| {
+        let (admitted, ()) = runtime.block_on(run_handshake(authenticator(), async |mut stream: TcpStream| {
             // He may be refused before he has said everything.
-            let _ = stream.write_all(&said).await;
+            let _ = stream.write_all(&output).await;
         }));
         prop_assert!(admitted.is_err());
     }

@@ -19,7 +19,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use net::Bound;
+use net::BoundSockets;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::task::AbortHandle;
@@ -66,14 +66,14 @@ pub trait HealthSource: Send + Sync + 'static {
 
 /// An endpoint that is bound and not yet served.
 #[derive(Debug)]
-pub struct MetricsEndpoint(Bound);
+pub struct MetricsEndpoint(BoundSockets);
 
 /// Binds `host:port` at every address of the host; port 0 is any.
 ///
 /// # Errors
 /// The system's: the port is taken, the name means nothing, the address is not this machine's.
 pub fn bind(host: &str, port: u16) -> io::Result<MetricsEndpoint> {
-    net::bind(Some(host), port)?.at_once().map(MetricsEndpoint)
+    net::bind(Some(host), port)?.listen_early().map(MetricsEndpoint)
 }
 
 impl MetricsEndpoint {

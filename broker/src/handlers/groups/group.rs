@@ -52,7 +52,7 @@ pub fn mismatch() -> ErrorCode {
 pub fn client(call: &Call) -> Client {
     Client {
         id: call.client_id.as_deref().unwrap_or_default().to_owned(),
-        host: net::shown_as_java(call.client_host),
+        host: net::format_like_java(call.client_host),
     }
 }
 

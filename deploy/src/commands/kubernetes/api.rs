@@ -163,7 +163,7 @@ impl InCluster {
             .header("content-type", "application/json")
             .body(body.into())
             .map_err(|error| failed(&error))?;
-        let answer = http::ask(
+        let answer = http::send_request(
             (&self.host, self.port),
             Some(&self.tls),
             request,
