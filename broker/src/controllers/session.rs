@@ -281,7 +281,7 @@ impl Session {
             cluster_id: self.node.known_cluster_id(),
             incarnation: self.incarnation.to_string(),
             endpoints: self.node.endpoints.iter().map(endpoint).collect(),
-            features: millrace_proto::convert::served_levels(),
+            features: millrace_proto::convert::supported_features(),
             rack: self.node.settings.rack.clone(),
             directories: self.node.dirs.ids().iter().map(ToString::to_string).collect(),
             previous_epoch: found.as_ref().map(|stop| stop.epoch.0),

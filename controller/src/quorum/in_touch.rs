@@ -71,7 +71,7 @@ impl Quorum {
         let same_cluster = asked.cluster_id.is_empty() || asked.cluster_id == held;
         let asker = raft_id(ControllerId(asked.sender.max(0)));
         if same_cluster {
-            let levels = convert::levels_of_controller(&asked.features);
+            let levels = convert::controller_features(&asked.features);
             self.addressing
                 .whereabouts()
                 .hear_release(ControllerId(asked.sender), levels);
@@ -92,7 +92,7 @@ impl Quorum {
             voters: self.addressing.voters(),
             is_listed: contacts.listed.contains_key(&me),
             auto_join: contacts.auto_join,
-            features: convert::served_levels(),
+            features: convert::supported_features(),
         }
     }
 }

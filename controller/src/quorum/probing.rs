@@ -143,7 +143,7 @@ async fn probe(addressing: &Addressing, expected: Option<ControllerId>, address:
         sender: addressing.controller_id().0,
         directory: addressing.directory().to_owned(),
         address: addressing.contacts().own.clone(),
-        features: convert::served_levels(),
+        features: convert::supported_features(),
     };
     let answered = ask(request, addressing.dial(), address).await;
     let name = expected.map_or_else(|| address.to_owned(), |id| id.to_string());
@@ -154,7 +154,7 @@ async fn probe(addressing: &Addressing, expected: Option<ControllerId>, address:
         let mut known = addressing.whereabouts();
         known.hear_release(
             ControllerId(reply.id),
-            convert::levels_of_controller(&reply.features),
+            convert::controller_features(&reply.features),
         );
         // A bootstrap server's name may stand for several controllers.
         let own = Some(reply.address.as_str()).filter(|own| !own.is_empty());

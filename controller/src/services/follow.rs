@@ -91,7 +91,7 @@ fn status(desk: &Desk) -> v1::StatusReply {
         observers,
         others: addressing.others(),
         removed,
-        features: millrace_proto::convert::served_levels(),
+        features: millrace_proto::convert::supported_features(),
         quarantine: desk.quarantine.lock().clone(),
         doubted: desk.doubted.lock().iter().map(|id| id.0).collect(),
         certificate_end_ms: (desk.held.iter())
@@ -117,7 +117,9 @@ fn voting(desk: &Desk, voter: Member) -> v1::VoterStatus {
         log_end: log_end(desk, &voter),
         last_fetch_ms: voter.progress.answered_ago.map(millis),
         last_caught_up_ms: voter.progress.caught_up_ago.map(millis),
-        features: millrace_proto::convert::levels(desk.quorum.release_of(voter.id).unwrap_or_default()),
+        features: millrace_proto::convert::feature_ranges(
+            desk.quorum.release_of(voter.id).unwrap_or_default(),
+        ),
         address: voter.address,
         directory: voter.directory,
     }

@@ -1,7 +1,7 @@
 //! Refusals as messages: one kind per variant, and the words.
 
 use controller_core::refusal::Refusal;
-use millrace_proto::convert::Malformed;
+use millrace_proto::convert::MalformedField;
 use millrace_proto::v1;
 use millrace_proto::v1::RefusalKind as Kind;
 
@@ -28,7 +28,7 @@ impl Desk {
 }
 
 /// The message for a request that does not say what it must.
-pub(super) fn malformed(kind: Kind, problem: &Malformed) -> v1::Refusal {
+pub(super) fn malformed(kind: Kind, problem: &MalformedField) -> v1::Refusal {
     refused(kind, problem.to_string())
 }
 

@@ -6,7 +6,7 @@ use controller_core::command::{
 };
 use ids::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, TopicId};
 use metadata::record::{ConfigResource, LeaderRecovery};
-use millrace_proto::convert::{self, Malformed};
+use millrace_proto::convert::{self, MalformedField};
 use millrace_proto::v1;
 
 pub fn new_topic(message: v1::NewTopic) -> NewTopic {
@@ -25,21 +25,21 @@ pub fn new_topic(message: v1::NewTopic) -> NewTopic {
     }
 }
 
-pub fn topic_ref(message: v1::TopicRef) -> Result<TopicRef, Malformed> {
+pub fn topic_ref(message: v1::TopicRef) -> Result<TopicRef, MalformedField> {
     match message.topic {
         Some(v1::topic_ref::Topic::Name(name)) => Ok(TopicRef::Name(name)),
-        Some(v1::topic_ref::Topic::Id(id)) => Ok(TopicRef::Id(TopicId(convert::id("id", &id)?))),
-        None => Err(Malformed::new("topic", "neither name nor id")),
+        Some(v1::topic_ref::Topic::Id(id)) => Ok(TopicRef::Id(TopicId(convert::parse_id("id", &id)?))),
+        None => Err(MalformedField::new("topic", "neither name nor id")),
     }
 }
 
-pub fn proposal(message: v1::PartitionProposal) -> Result<InSyncProposal, Malformed> {
+pub fn proposal(message: v1::PartitionProposal) -> Result<InSyncProposal, MalformedField> {
     let members = message.in_sync.into_iter().map(|member| InSyncMember {
         broker: BrokerId(member.broker),
         epoch: member.broker_epoch.map(BrokerEpoch),
     });
     Ok(InSyncProposal {
-        partition: convert::partition(&message.topic_id, message.partition)?,
+        partition: convert::parse_partition(&message.topic_id, message.partition)?,
         leader_epoch: LeaderEpoch(message.leader_epoch),
         partition_epoch: PartitionEpoch(message.partition_epoch),
         in_sync: members.collect(),
@@ -51,18 +51,18 @@ pub fn proposal(message: v1::PartitionProposal) -> Result<InSyncProposal, Malfor
     })
 }
 
-pub fn directories(message: &v1::AssignDirectoriesRequest) -> Result<AssignDirectories, Malformed> {
+pub fn directories(message: &v1::AssignDirectoriesRequest) -> Result<AssignDirectories, MalformedField> {
     let replicas = message.replicas.iter().map(|replica| {
-        let partition = convert::partition(&replica.topic_id, replica.partition)?;
+        let partition = convert::parse_partition(&replica.topic_id, replica.partition)?;
         Ok((
             partition,
-            DirectoryId(convert::id("directory", &replica.directory)?),
+            DirectoryId(convert::parse_id("directory", &replica.directory)?),
         ))
     });
     Ok(AssignDirectories {
         broker: BrokerId(message.broker),
         epoch: BrokerEpoch(message.broker_epoch),
-        replicas: replicas.collect::<Result<_, Malformed>>()?,
+        replicas: replicas.collect::<Result<_, MalformedField>>()?,
     })
 }
 
@@ -76,7 +76,7 @@ pub fn more_partitions(message: v1::MorePartitions) -> MorePartitions {
     }
 }
 
-pub fn config_alteration(message: v1::ConfigAlteration) -> Result<ConfigAlteration, Malformed> {
+pub fn config_alteration(message: v1::ConfigAlteration) -> Result<ConfigAlteration, MalformedField> {
     use v1::config_alteration::Wish;
     let resource = message.resource.unwrap_or_default();
     let wish = match message.wish {
@@ -84,7 +84,7 @@ pub fn config_alteration(message: v1::ConfigAlteration) -> Result<ConfigAlterati
             let value = |entry: v1::ConfigEntry| {
                 let value = entry
                     .value
-                    .ok_or_else(|| Malformed::new("value", format!("{:?} has none", entry.key)))?;
+                    .ok_or_else(|| MalformedField::new("value", format!("{:?} has none", entry.key)))?;
                 Ok((entry.key, value))
             };
             ConfigWish::Replace(pairs.entries.into_iter().map(value).collect::<Result<_, _>>()?)
@@ -93,7 +93,7 @@ pub fn config_alteration(message: v1::ConfigAlteration) -> Result<ConfigAlterati
             let operations = adjust.operations.into_iter().map(config_operation);
             ConfigWish::Adjust(operations.collect::<Result<_, _>>()?)
         }
-        None => return Err(Malformed::new("wish", "there is none")),
+        None => return Err(MalformedField::new("wish", "there is none")),
     };
     Ok(ConfigAlteration {
         resource: ConfigResource::try_from(resource)?,
@@ -101,14 +101,19 @@ pub fn config_alteration(message: v1::ConfigAlteration) -> Result<ConfigAlterati
     })
 }
 
-fn config_operation(message: v1::ConfigOperation) -> Result<(String, ConfigOperation), Malformed> {
+fn config_operation(message: v1::ConfigOperation) -> Result<(String, ConfigOperation), MalformedField> {
     use v1::config_operation::Operation;
     let operation = match message.operation {
         Some(Operation::Set(value)) => ConfigOperation::Set(value),
         Some(Operation::Delete(_)) => ConfigOperation::Delete,
         Some(Operation::Append(items)) => ConfigOperation::Append(items),
         Some(Operation::Subtract(items)) => ConfigOperation::Subtract(items),
-        None => return Err(Malformed::new("operation", format!("{:?} has none", message.key))),
+        None => {
+            return Err(MalformedField::new(
+                "operation",
+                format!("{:?} has none", message.key),
+            ));
+        }
     };
     Ok((message.key, operation))
 }

@@ -12,7 +12,7 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, Uuid};
-use millrace_proto::convert::{self, Malformed};
+use millrace_proto::convert::{self, MalformedField};
 use millrace_proto::v1;
 use millrace_proto::v1::RefusalKind;
 use millrace_proto::v1::broker_says::Says as Said;
@@ -177,13 +177,13 @@ impl Session {
     }
 }
 
-fn registration(message: v1::Register) -> Result<Command, Malformed> {
+fn registration(message: v1::Register) -> Result<Command, MalformedField> {
     let endpoints: Result<Vec<_>, _> = message.endpoints.into_iter().map(TryInto::try_into).collect();
     let features: Result<Vec<_>, _> = message.features.into_iter().map(TryInto::try_into).collect();
     Ok(Command::RegisterBroker(RegisterBroker {
         broker: broker_id(message.broker)?,
         cluster_id: Some(message.cluster_id).filter(|id| !id.is_empty()),
-        incarnation: IncarnationId(convert::id("incarnation", &message.incarnation)?),
+        incarnation: IncarnationId(convert::parse_id("incarnation", &message.incarnation)?),
         endpoints: endpoints?,
         features: features?,
         rack: message.rack,
@@ -193,7 +193,7 @@ fn registration(message: v1::Register) -> Result<Command, Malformed> {
     }))
 }
 
-fn heartbeat(message: v1::Heartbeat) -> Result<Command, Malformed> {
+fn heartbeat(message: v1::Heartbeat) -> Result<Command, MalformedField> {
     Ok(Command::Heartbeat(Heartbeat {
         broker: broker_id(message.broker)?,
         epoch: BrokerEpoch(message.epoch),
@@ -215,16 +215,16 @@ fn heartbeat(message: v1::Heartbeat) -> Result<Command, Malformed> {
     }))
 }
 
-fn broker_id(given: i32) -> Result<BrokerId, Malformed> {
+fn broker_id(given: i32) -> Result<BrokerId, MalformedField> {
     if given < 0 {
-        return Err(Malformed::new("broker", format!("{given} is negative")));
+        return Err(MalformedField::new("broker", format!("{given} is negative")));
     }
     Ok(BrokerId(given))
 }
 
-fn ids<T>(field: &'static str, texts: &[String], of: fn(Uuid) -> T) -> Result<Vec<T>, Malformed> {
+fn ids<T>(field: &'static str, texts: &[String], of: fn(Uuid) -> T) -> Result<Vec<T>, MalformedField> {
     texts
         .iter()
-        .map(|text| convert::id(field, text).map(of))
+        .map(|text| convert::parse_id(field, text).map(of))
         .collect()
 }

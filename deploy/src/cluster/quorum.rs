@@ -2,7 +2,7 @@
 
 use ids::ControllerId;
 use metadata::finalising::ControllerFeatures;
-use millrace_proto::convert::levels_of_controller;
+use millrace_proto::convert::controller_features;
 use millrace_proto::v1::{StatusReply, VoterStatus};
 
 use super::access::Access;
@@ -63,8 +63,8 @@ impl Quorum {
     pub fn releases(&self) -> ControllerFeatures {
         let (_, best) = &self.members[0];
         let levels = |it: &VoterStatus| match self.members.iter().find(|(_, reply)| reply.id == it.id) {
-            Some((_, reply)) => Some(levels_of_controller(&reply.features)),
-            None => (!it.features.is_empty()).then(|| levels_of_controller(&it.features)),
+            Some((_, reply)) => Some(controller_features(&reply.features)),
+            None => (!it.features.is_empty()).then(|| controller_features(&it.features)),
         };
         best.voters
             .iter()

@@ -3,7 +3,7 @@
 use ids::BrokerId;
 use metadata::record::ConfigResource;
 
-use super::Malformed;
+use super::MalformedField;
 use crate::v1;
 use crate::v1::config_resource::Resource;
 
@@ -23,16 +23,16 @@ impl From<&ConfigResource> for v1::ConfigResource {
 }
 
 impl TryFrom<v1::ConfigResource> for ConfigResource {
-    type Error = Malformed;
+    type Error = MalformedField;
 
-    fn try_from(message: v1::ConfigResource) -> Result<Self, Malformed> {
+    fn try_from(message: v1::ConfigResource) -> Result<Self, MalformedField> {
         match message.resource {
             Some(Resource::Topic(name)) => Ok(Self::Topic(name)),
             Some(Resource::Broker(broker)) => Ok(Self::Broker(BrokerId(broker))),
             Some(Resource::AllBrokers(true)) => Ok(Self::ClusterDefault),
             Some(Resource::Group(name)) => Ok(Self::Group(name)),
             Some(Resource::ClientMetrics(name)) => Ok(Self::ClientMetrics(name)),
-            Some(Resource::AllBrokers(false)) | None => Err(Malformed::new("resource", "none is named")),
+            Some(Resource::AllBrokers(false)) | None => Err(MalformedField::new("resource", "none is named")),
         }
     }
 }

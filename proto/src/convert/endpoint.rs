@@ -2,7 +2,7 @@
 
 use metadata::record::{Endpoint, LevelRange, SecurityProtocol};
 
-use super::Malformed;
+use super::MalformedField;
 use crate::v1;
 
 impl From<&Endpoint> for v1::BrokerEndpoint {
@@ -22,18 +22,18 @@ impl From<&Endpoint> for v1::BrokerEndpoint {
 }
 
 impl TryFrom<v1::BrokerEndpoint> for Endpoint {
-    type Error = Malformed;
+    type Error = MalformedField;
 
-    fn try_from(message: v1::BrokerEndpoint) -> Result<Self, Malformed> {
+    fn try_from(message: v1::BrokerEndpoint) -> Result<Self, MalformedField> {
         let port = u16::try_from(message.port)
-            .map_err(|_| Malformed::new("port", format!("{} is no port", message.port)))?;
+            .map_err(|_| MalformedField::new("port", format!("{} is no port", message.port)))?;
         let security = match message.security {
             0 => SecurityProtocol::Plaintext,
             1 => SecurityProtocol::Ssl,
             2 => SecurityProtocol::SaslPlaintext,
             3 => SecurityProtocol::SaslSsl,
             other => {
-                return Err(Malformed::new(
+                return Err(MalformedField::new(
                     "security",
                     format!("{other} is no security protocol"),
                 ));
@@ -50,12 +50,12 @@ impl TryFrom<v1::BrokerEndpoint> for Endpoint {
 
 /// A feature's name with the levels that a node can run with.
 impl TryFrom<v1::FeatureRange> for (String, LevelRange) {
-    type Error = Malformed;
+    type Error = MalformedField;
 
-    fn try_from(message: v1::FeatureRange) -> Result<Self, Malformed> {
+    fn try_from(message: v1::FeatureRange) -> Result<Self, MalformedField> {
         let level = |given: i32| {
             i16::try_from(given)
-                .map_err(|_| Malformed::new("feature", format!("{given} is no feature level")))
+                .map_err(|_| MalformedField::new("feature", format!("{given} is no feature level")))
         };
         let (min, max) = (level(message.min)?, level(message.max)?);
         Ok((message.name, LevelRange { min, max }))

@@ -6,13 +6,13 @@ use crate::v1;
 
 /// Those of this release.
 #[must_use]
-pub fn served_levels() -> Vec<v1::FeatureRange> {
-    levels(feature::supported_features())
+pub fn supported_features() -> Vec<v1::FeatureRange> {
+    feature_ranges(feature::supported_features())
 }
 
 /// Those of any release.
 #[must_use]
-pub fn levels(ranges: SupportedFeatures) -> Vec<v1::FeatureRange> {
+pub fn feature_ranges(ranges: SupportedFeatures) -> Vec<v1::FeatureRange> {
     ranges
         .into_iter()
         .map(|(name, levels)| v1::FeatureRange {
@@ -25,10 +25,10 @@ pub fn levels(ranges: SupportedFeatures) -> Vec<v1::FeatureRange> {
 
 /// Those that a controller says it runs. One that says nothing is of a release that did not.
 #[must_use]
-pub fn levels_of_controller(said: &[v1::FeatureRange]) -> SupportedFeatures {
-    match said.is_empty() {
+pub fn controller_features(reported: &[v1::FeatureRange]) -> SupportedFeatures {
+    match reported.is_empty() {
         true => feature::first_release_features(),
-        false => said
+        false => reported
             .iter()
             .filter_map(|range| range.clone().try_into().ok())
             .collect(),

@@ -3,7 +3,7 @@
 use ids::{LeaderEpoch, PartitionId};
 use metadata::image::{LogEndPosition, LogReport};
 
-use super::{Malformed, partition};
+use super::{MalformedField, parse_partition};
 use crate::v1;
 
 impl From<(PartitionId, LogReport)> for v1::LogReport {
@@ -20,9 +20,9 @@ impl From<(PartitionId, LogReport)> for v1::LogReport {
 }
 
 impl TryFrom<v1::LogReport> for (PartitionId, LogReport) {
-    type Error = Malformed;
+    type Error = MalformedField;
 
-    fn try_from(message: v1::LogReport) -> Result<Self, Malformed> {
+    fn try_from(message: v1::LogReport) -> Result<Self, MalformedField> {
         let report = LogReport {
             leader_epoch: LeaderEpoch(message.leader_epoch),
             log_end: LogEndPosition {
@@ -31,6 +31,6 @@ impl TryFrom<v1::LogReport> for (PartitionId, LogReport) {
             },
             committed_end: message.committed_end,
         };
-        Ok((partition(&message.topic_id, message.partition)?, report))
+        Ok((parse_partition(&message.topic_id, message.partition)?, report))
     }
 }

@@ -8,20 +8,20 @@ mod logs;
 mod testimony;
 mod topic;
 
-pub use levels::{levels, levels_of_controller, served_levels};
-pub use topic::partition;
+pub use levels::{controller_features, feature_ranges, supported_features};
+pub use topic::parse_partition;
 
 /// A field that does not say what it must.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {problem}")]
-pub struct Malformed {
+pub struct MalformedField {
     /// Which field.
     pub field: &'static str,
     /// What is wrong with it.
     pub problem: String,
 }
 
-impl Malformed {
+impl MalformedField {
     /// A complaint about a field.
     #[must_use]
     pub fn new(field: &'static str, problem: impl std::fmt::Display) -> Self {
@@ -35,8 +35,8 @@ impl Malformed {
 /// Reads an id in its text form.
 ///
 /// # Errors
-/// [`Malformed`] when it is none.
-pub fn id(field: &'static str, text: &str) -> Result<ids::Uuid, Malformed> {
+/// [`MalformedField`] when it is none.
+pub fn parse_id(field: &'static str, text: &str) -> Result<ids::Uuid, MalformedField> {
     text.parse()
-        .map_err(|problem| Malformed::new(field, format!("{:?}: {problem}", text)))
+        .map_err(|problem| MalformedField::new(field, format!("{:?}: {problem}", text)))
 }

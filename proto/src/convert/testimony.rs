@@ -8,13 +8,13 @@ use metadata::testimony::{FailureKind, Suspicion, WitnessReport};
 use crate::v1;
 
 impl From<WitnessReport> for v1::Testimony {
-    fn from(testimony: WitnessReport) -> Self {
-        let millis = |doubt: Suspicion| u64::try_from(doubt.duration.as_millis()).unwrap_or(u64::MAX);
+    fn from(report: WitnessReport) -> Self {
+        let millis = |suspicion: Suspicion| u64::try_from(suspicion.duration.as_millis()).unwrap_or(u64::MAX);
         Self {
-            broker: testimony.broker.0,
-            epoch: testimony.epoch.0,
-            unanswered_ms: testimony.suspicion.map(millis),
-            is_port_closed: testimony
+            broker: report.broker.0,
+            epoch: report.epoch.0,
+            unanswered_ms: report.suspicion.map(millis),
+            is_port_closed: report
                 .suspicion
                 .is_some_and(|it| it.kind == FailureKind::ClosedPort),
         }
@@ -23,18 +23,15 @@ impl From<WitnessReport> for v1::Testimony {
 
 impl From<v1::Testimony> for WitnessReport {
     fn from(message: v1::Testimony) -> Self {
-        let sign = match message.is_port_closed {
+        let kind = match message.is_port_closed {
             true => FailureKind::ClosedPort,
             false => FailureKind::Unresponsive,
         };
-        let lasts = message.unanswered_ms.map(Duration::from_millis);
+        let duration = message.unanswered_ms.map(Duration::from_millis);
         Self {
             broker: BrokerId(message.broker),
             epoch: BrokerEpoch(message.epoch),
-            suspicion: lasts.map(|lasts| Suspicion {
-                kind: sign,
-                duration: lasts,
-            }),
+            suspicion: duration.map(|duration| Suspicion { kind, duration }),
         }
     }
 }

@@ -2,15 +2,15 @@
 
 use ids::{PartitionId, PartitionIndex, TopicId};
 
-use super::{Malformed, id};
+use super::{MalformedField, parse_id};
 
 /// The partition that a message names.
 ///
 /// # Errors
-/// [`Malformed`] when the topic's id is none.
-pub fn partition(topic_id: &str, index: i32) -> Result<PartitionId, Malformed> {
+/// [`MalformedField`] when the topic's id is none.
+pub fn parse_partition(topic_id: &str, index: i32) -> Result<PartitionId, MalformedField> {
     Ok(PartitionId {
-        topic: TopicId(id("topic_id", topic_id)?),
+        topic: TopicId(parse_id("topic_id", topic_id)?),
         index: PartitionIndex(index),
     })
 }
