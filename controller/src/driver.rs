@@ -115,7 +115,7 @@ impl Shell {
                     self.drain(&mut committed, &mut inputs).await;
                     self.look_at_quorum().await;
                     self.step(Event::Tick).await;
-                    *self.doubted.lock() = self.driver.doubted(self.clock.now());
+                    *self.doubted.lock() = self.driver.suspected_brokers(self.clock.now());
                 }
                 next = committed.recv() => match next {
                     Some(next) => self.committed(next).await,
@@ -165,7 +165,7 @@ impl Shell {
             }
             Committed::Replaced { position, dump } => match image_of(dump) {
                 Ok(image) => {
-                    self.step(Event::Installed {
+                    self.step(Event::SnapshotInstalled {
                         position: LogPosition(position),
                         image: Box::new(image.clone()),
                     })
@@ -219,7 +219,7 @@ impl Shell {
 
     async fn refused(&mut self, refused: Option<Refused>) {
         if let Some((term, base_offset)) = refused {
-            self.step(Event::Refused { term, base_offset }).await;
+            self.step(Event::ProposalRejected { term, base_offset }).await;
         }
     }
 
@@ -236,7 +236,7 @@ impl Shell {
             self.led = None;
             self.acknowledged = None;
             tracing::info!("lead lost");
-            self.step(Event::Lost).await;
+            self.step(Event::LeadershipLost).await;
         }
         let Some(term) = leads else {
             return;
@@ -245,7 +245,7 @@ impl Shell {
             self.led = Some(term);
             tracing::info!(%term, "lead won");
             let log_end = LogPosition(standing.log_end);
-            self.step(Event::Led { term, log_end }).await;
+            self.step(Event::BecameLeader { term, log_end }).await;
         }
         let Some(ago) = standing.acknowledged_ago else {
             return;
@@ -292,19 +292,20 @@ impl Shell {
                 tracing::info!(%term, "active");
                 self.active.send_replace(Some(term));
             }
-            Effect::Deposed { term } => {
+            Effect::Deactivated { term } => {
                 tracing::info!(%term, "not active any more");
                 self.active.send_replace(None);
             }
-            Effect::Silent(lapse) => {
+            Effect::BrokerFenced(lapse) => {
                 self.metrics.gave_up(lapse.cause);
-                let (silent_ms, cause, evidence) = (lapse.silent.as_millis(), lapse.cause, lapse.evidence());
+                let (silent_ms, cause, evidence) =
+                    (lapse.unresponsive_for.as_millis(), lapse.cause, lapse.evidence());
                 tracing::info!(broker = %lapse.broker, epoch = %lapse.epoch, silent_ms, ?cause, evidence, "broker given up");
             }
-            Effect::ElectedUncleanly(survey) => {
+            Effect::UncleanElectionCommitted(survey) => {
                 self.metrics
                     .given_up
-                    .inc_by(survey.given_up().unwrap_or(0).unsigned_abs());
+                    .inc_by(survey.records_lost().unwrap_or(0).unsigned_abs());
                 let (partition, leader) = (&survey.name, survey.chosen.map(|id| id.0));
                 tracing::warn!(%partition, leader, "unclean leader election: {survey}");
             }
@@ -343,7 +344,7 @@ impl Shell {
         let Some(published) = publication.batch else {
             return;
         };
-        match published.application {
+        match published.outcome {
             ReplayOutcome::Applied => {
                 let records = match self.led {
                     Some(_) => &self.metrics.appended,

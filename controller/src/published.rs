@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use controller_core::feed::{Feed, Give, Limits, Subscription};
+use controller_core::feed::{Feed, FeedItem, FeedLimits, Subscription};
 use ids::MetadataOffset;
 use metadata::batch::MetadataBatch;
 use metadata::dump::SnapshotHeader;
@@ -16,9 +16,9 @@ use metadata::image::Image;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-const LIMITS: Limits = Limits {
+const LIMITS: FeedLimits = FeedLimits {
     tail_bytes_max: 4 * 1024 * 1024,
-    look_bytes_max: 1024 * 1024,
+    read_bytes_max: 1024 * 1024,
 };
 
 /// Positions of the log whose offsets are remembered, for the status.
@@ -100,12 +100,12 @@ impl Published {
 
     /// A stream of a follower that stands at `position`.
     pub fn subscribe(&self, position: SnapshotHeader) -> Subscription {
-        Subscription::begin(&self.feed.lock(), position)
+        Subscription::new(&self.feed.lock(), position)
     }
 
     /// What a follower is to be sent now.
-    pub fn next(&self, subscription: &mut Subscription) -> Give<Bytes> {
-        subscription.next(&self.feed.lock())
+    pub fn next(&self, subscription: &mut Subscription) -> FeedItem<Bytes> {
+        subscription.next_item(&self.feed.lock())
     }
 }
 

@@ -4,12 +4,12 @@
 
 /// A stream of draws (SplitMix64, with both halves of the seed mixed in).
 #[derive(Clone, Debug)]
-pub struct Draws {
+pub struct SeededRng {
     low: u64,
     high: u64,
 }
 
-impl Draws {
+impl SeededRng {
     /// The draws of a seed.
     #[must_use]
     pub fn from_seed(seed: u128) -> Self {
@@ -23,22 +23,22 @@ impl Draws {
     }
 
     /// 64 bits. Two generators side by side, so that no half of the seed is lost.
-    pub fn bits(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.low = self.low.wrapping_add(0x9E37_79B9_7F4A_7C15);
         self.high = self.high.wrapping_add(0xD1B5_4A32_D192_ED03);
-        mixed(self.low) ^ mixed(self.high).rotate_left(32)
+        mix(self.low) ^ mix(self.high).rotate_left(32)
     }
 
     /// 128 bits.
-    pub fn wide(&mut self) -> u128 {
-        (u128::from(self.bits()) << 64) | u128::from(self.bits())
+    pub fn next_u128(&mut self) -> u128 {
+        (u128::from(self.next_u64()) << 64) | u128::from(self.next_u64())
     }
 
     /// A number below `end`, which is not zero.
     pub fn below(&mut self, end: usize) -> usize {
         assert!(end > 0, "there is a number below the end");
         let end = u128::try_from(end).expect("a usize fits");
-        let scaled = (u128::from(self.bits()) * end) >> 64;
+        let scaled = (u128::from(self.next_u64()) * end) >> 64;
         usize::try_from(scaled).expect("it is below a usize")
     }
 
@@ -51,7 +51,7 @@ impl Draws {
     }
 }
 
-fn mixed(state: u64) -> u64 {
+fn mix(state: u64) -> u64 {
     let state = (state ^ (state >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     let state = (state ^ (state >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
     state ^ (state >> 31)
@@ -63,7 +63,7 @@ mod tests {
 
     #[test]
     fn the_same_seed_draws_the_same_and_either_half_counts() {
-        let first = |seed| Draws::from_seed(seed).bits();
+        let first = |seed| SeededRng::from_seed(seed).next_u64();
         assert_eq!(first(7), first(7));
         assert_ne!(first(7), first(8));
         assert_ne!(first(7), first(7 | 1 << 64));
@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn a_shuffle_keeps_every_item() {
         let mut items: Vec<u32> = (0..20).collect();
-        Draws::from_seed(1).shuffle(&mut items);
+        SeededRng::from_seed(1).shuffle(&mut items);
         let mut sorted = items.clone();
         sorted.sort_unstable();
         assert_eq!(sorted, (0..20).collect::<Vec<u32>>());

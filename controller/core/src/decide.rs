@@ -4,10 +4,10 @@ use crate::access::{alter_client_quotas, alter_user_scram_credentials, create_ac
 use crate::brokers::{assignment, fencing, heartbeat, producer_ids, registration, unregistration};
 use crate::command::Command;
 use crate::configs::alter_configs;
-use crate::decision::{Decision, View};
+use crate::decision::{Decision, DecisionContext};
 use crate::features::{gate, update_features};
 use crate::leaders::{alter_partition, best_log, elect_leaders, preferred};
-use crate::liveness::Liveness;
+use crate::liveness::BrokerLiveness;
 use crate::reassignment;
 use crate::refusal::Refusal;
 use crate::topics::{create_partitions, create_topics, delete_topics};
@@ -16,37 +16,47 @@ use crate::topics::{create_partitions, create_topics, delete_topics};
 ///
 /// # Errors
 /// Why the command is not carried out; nothing is changed then.
-pub fn decide(view: &View<'_>, liveness: &Liveness, command: &Command) -> Result<Decision, Refusal> {
-    let decision = by_subject(view, liveness, command)?;
-    gate::admit(view.image, &decision.records)?;
+pub fn decide(
+    context: &DecisionContext<'_>,
+    liveness: &BrokerLiveness,
+    command: &Command,
+) -> Result<Decision, Refusal> {
+    let decision = dispatch(context, liveness, command)?;
+    gate::check_records(context.image, &decision.records)?;
     Ok(decision)
 }
 
-fn by_subject(view: &View<'_>, liveness: &Liveness, command: &Command) -> Result<Decision, Refusal> {
+fn dispatch(
+    context: &DecisionContext<'_>,
+    liveness: &BrokerLiveness,
+    command: &Command,
+) -> Result<Decision, Refusal> {
     match command {
-        Command::RegisterBroker(command) => registration::register(view, liveness, command),
-        Command::Heartbeat(command) => heartbeat::heartbeat(view, liveness, command),
-        Command::SessionLapsed { broker, epoch }
+        Command::RegisterBroker(command) => registration::register(context, liveness, command),
+        Command::Heartbeat(command) => heartbeat::heartbeat(context, liveness, command),
+        Command::SessionExpired { broker, epoch }
         | Command::StreamBroken { broker, epoch }
-        | Command::WitnessedGone { broker, epoch }
-        | Command::TookLeave { broker, epoch } => fencing::fence_gone(view, *broker, *epoch),
-        Command::CreateTopics(command) => create_topics::create(view, command),
-        Command::DeleteTopics(command) => delete_topics::delete(view, command),
-        Command::AlterPartition(command) => alter_partition::alter(view, liveness, command),
-        Command::AllocateProducerIds { broker, epoch } => producer_ids::allocate(view, *broker, *epoch),
-        Command::AssignDirectories(command) => assignment::assign(view, command),
-        Command::ElectPreferredLeaders => Ok(preferred::elect(view)),
-        Command::CreatePartitions(command) => create_partitions::create(view, command),
-        Command::AlterConfigs(command) => alter_configs::alter(view, command),
-        Command::ElectLeaders(command) => elect_leaders::elect(view, &liveness.logs, command),
-        Command::CreateAcls(command) => create_acls::create(view, command),
-        Command::DeleteAcls(command) => delete_acls::delete(view, command),
-        Command::AlterClientQuotas(command) => alter_client_quotas::alter(view, command),
-        Command::AlterUserScramCredentials(command) => alter_user_scram_credentials::alter(view, command),
-        Command::Reassign(command) => reassignment::alter(view, command),
-        Command::UpdateFeatures(command) => update_features::update(view, command),
-        Command::ElectBestLogs(partitions) => Ok(best_log::elect(view, &liveness.logs, partitions)),
-        Command::PreviewElection(name) => best_log::preview(view, &liveness.logs, name),
-        Command::UnregisterBroker(broker) => unregistration::unregister(view, *broker),
+        | Command::WitnessedFailure { broker, epoch }
+        | Command::SessionClosed { broker, epoch } => fencing::fence_broker(context, *broker, *epoch),
+        Command::CreateTopics(command) => create_topics::create(context, command),
+        Command::DeleteTopics(command) => delete_topics::delete(context, command),
+        Command::AlterPartition(command) => alter_partition::alter(context, liveness, command),
+        Command::AllocateProducerIds { broker, epoch } => producer_ids::allocate(context, *broker, *epoch),
+        Command::AssignDirectories(command) => assignment::assign(context, command),
+        Command::ElectPreferredLeaders => Ok(preferred::elect(context)),
+        Command::CreatePartitions(command) => create_partitions::create(context, command),
+        Command::AlterConfigs(command) => alter_configs::alter(context, command),
+        Command::ElectLeaders(command) => elect_leaders::elect(context, &liveness.log_reports, command),
+        Command::CreateAcls(command) => create_acls::create(context, command),
+        Command::DeleteAcls(command) => delete_acls::delete(context, command),
+        Command::AlterClientQuotas(command) => alter_client_quotas::alter(context, command),
+        Command::AlterUserScramCredentials(command) => alter_user_scram_credentials::alter(context, command),
+        Command::AlterPartitionReassignments(command) => reassignment::alter(context, command),
+        Command::UpdateFeatures(command) => update_features::update(context, command),
+        Command::ElectUncleanLeaders(partitions) => {
+            Ok(best_log::elect(context, &liveness.log_reports, partitions))
+        }
+        Command::PreviewElection(name) => best_log::preview(context, &liveness.log_reports, name),
+        Command::UnregisterBroker(broker) => unregistration::unregister(context, *broker),
     }
 }

@@ -6,14 +6,14 @@ use metadata::image::{Broker, Image};
 use metadata::record::Record;
 
 use crate::command::Reply;
-use crate::mutations::{Allowance, Budget};
+use crate::mutations::{MutationQuota, QuotaUsage};
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::settings::Settings;
 
 /// What every decision may depend on, besides the command. Only those about brokers are also shown who was heard when.
 #[derive(Clone, Copy, Debug)]
-pub struct View<'a> {
+pub struct DecisionContext<'a> {
     /// Everything decided so far, committed or not.
     pub image: &'a Image,
     /// What the operator decided.
@@ -23,23 +23,23 @@ pub struct View<'a> {
     /// For whom a broker asks; `None` where a node asks for itself.
     pub requester: Option<&'a Requester>,
     /// How much he may change.
-    pub allowance: Allowance,
+    pub mutation_quota: MutationQuota,
 }
 
-impl View<'_> {
+impl DecisionContext<'_> {
     /// Whether whoever asks may do something to a resource.
     #[must_use]
-    pub fn may(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+    pub fn is_authorized(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let (Some(authorizer), Some(requester)) = (&self.settings.authorizer, self.requester) else {
             return true;
         };
-        let asker = AuthContext {
+        let auth_context = AuthContext {
             principal: &requester.principal,
             host: requester.host,
         };
         let acls = &self.image.security.acls;
         authorizer
-            .authorize(acls, asker, operation, resource_type, name)
+            .authorize(acls, auth_context, operation, resource_type, name)
             .is_allowed()
     }
 
@@ -47,8 +47,8 @@ impl View<'_> {
     ///
     /// # Errors
     /// [`Refusal::ClusterAuthorizationFailed`].
-    pub fn expect_on_cluster(&self, operation: Operation) -> Result<(), Refusal> {
-        match self.may(operation, ResourceType::Cluster, CLUSTER_NAME) {
+    pub fn authorize_cluster(&self, operation: Operation) -> Result<(), Refusal> {
+        match self.is_authorized(operation, ResourceType::Cluster, CLUSTER_NAME) {
             true => Ok(()),
             false => Err(Refusal::ClusterAuthorizationFailed(operation)),
         }
@@ -58,8 +58,8 @@ impl View<'_> {
     ///
     /// # Errors
     /// [`Refusal::TopicAuthorizationFailed`].
-    pub fn expect_on_topic(&self, operation: Operation, name: &str) -> Result<(), Refusal> {
-        match self.may(operation, ResourceType::Topic, name) {
+    pub fn authorize_topic(&self, operation: Operation, name: &str) -> Result<(), Refusal> {
+        match self.is_authorized(operation, ResourceType::Topic, name) {
             true => Ok(()),
             false => Err(Refusal::TopicAuthorizationFailed {
                 operation,
@@ -71,13 +71,14 @@ impl View<'_> {
 
 /// What a command leads to.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "ControllerResult")]
 pub struct Decision {
     /// What is to be written; may be nothing.
     pub records: Vec<Record>,
     /// The answer, once the records are committed.
     pub reply: Reply,
     /// Whether the records stand or fall together.
-    pub unity: Unity,
+    pub atomicity: Atomicity,
     /// How many partitions it creates and deletes, or would: whoever asked pays for them.
     pub partitions_changed: u32,
     /// A broker that enters controlled shutdown with this decision: soft state, never in the log (R1.25).
@@ -88,7 +89,7 @@ pub struct Decision {
 
 /// Whether the records of a decision stand or fall together (R0.8).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unity {
+pub enum Atomicity {
     /// All in one batch, or the command is refused.
     Atomic,
     /// Several batches when there are many; every prefix is a sound state.
@@ -98,11 +99,11 @@ pub enum Unity {
 impl Decision {
     /// A decision that writes nothing.
     #[must_use]
-    pub fn of(reply: Reply) -> Self {
+    pub fn new(reply: Reply) -> Self {
         Self {
             records: Vec::new(),
             reply,
-            unity: Unity::Atomic,
+            atomicity: Atomicity::Atomic,
             partitions_changed: 0,
             shutting_down: None,
             reason: String::new(),
@@ -110,9 +111,9 @@ impl Decision {
     }
 
     /// What the decision took of an allowance, and what follows from that for whoever asked.
-    pub(crate) fn paid_by(mut self, budget: &Budget) -> Self {
-        self.partitions_changed = budget.partitions();
-        let throttle_ms = budget.throttle_ms();
+    pub(crate) fn with_quota_usage(mut self, usage: &QuotaUsage) -> Self {
+        self.partitions_changed = usage.partitions();
+        let throttle_ms = usage.throttle_ms();
         if 0 < throttle_ms {
             self.reply = Reply::Throttled {
                 throttle_ms,
@@ -122,13 +123,13 @@ impl Decision {
         self
     }
 
-    pub(crate) fn because(mut self, reason: impl Into<String>) -> Self {
+    pub(crate) fn with_reason(mut self, reason: impl Into<String>) -> Self {
         self.reason = reason.into();
         self
     }
 
     pub(crate) fn splittable(mut self) -> Self {
-        self.unity = Unity::Splittable;
+        self.atomicity = Atomicity::Splittable;
         self
     }
 
@@ -139,13 +140,18 @@ impl Decision {
 }
 
 /// The registration under this epoch.
-pub(crate) fn registered(image: &Image, broker: BrokerId, given: BrokerEpoch) -> Result<&Broker, Refusal> {
-    let held = image.brokers.get(&broker);
-    held.filter(|held| held.epoch == given)
+pub(crate) fn check_broker_epoch(
+    image: &Image,
+    broker: BrokerId,
+    given: BrokerEpoch,
+) -> Result<&Broker, Refusal> {
+    let current = image.brokers.get(&broker);
+    current
+        .filter(|current| current.epoch == given)
         .map(AsRef::as_ref)
         .ok_or(Refusal::StaleBrokerEpoch {
             broker,
-            held: held.map(|held| held.epoch),
+            held: current.map(|current| current.epoch),
             given,
         })
 }

@@ -13,6 +13,7 @@ use metadata::image::Image;
 
 /// A partition as people know it: the name of its topic, and its number.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "TopicPartition")]
 pub struct PartitionName(pub String, pub i32);
 
 impl PartitionName {
@@ -20,7 +21,7 @@ impl PartitionName {
     ///
     /// # Errors
     /// Which half of the name is unknown.
-    pub fn find(&self, image: &Image) -> Result<PartitionId, Refusal> {
+    pub fn resolve(&self, image: &Image) -> Result<PartitionId, Refusal> {
         let unknown = || Refusal::UnknownTopic { name: self.0.clone() };
         let (topic, index) = (
             image.topic_by_name(&self.0).ok_or_else(unknown)?,
@@ -310,8 +311,8 @@ pub enum Refusal {
     DecisionFailed(String),
 }
 
-fn held_epoch(held: Option<BrokerEpoch>) -> String {
-    match held {
+fn held_epoch(current: Option<BrokerEpoch>) -> String {
+    match current {
         Some(epoch) => format!("registered under epoch {epoch}"),
         None => "not registered".to_owned(),
     }

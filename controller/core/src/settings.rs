@@ -16,7 +16,7 @@ pub struct Settings {
     /// `broker.session.disconnect.grace.ms`: how long a broken stream is waited for.
     pub disconnect_grace: Duration,
     /// `broker.session.silence.ms`; `None` where witnesses do not count.
-    pub witnessed_silence: Option<Duration>,
+    pub witness_silence_timeout: Option<Duration>,
     /// `broker.heartbeat.interval.ms`: for so long a broker has nothing to say.
     pub heartbeat_interval: Duration,
     /// `metadata.max.idle.interval.ms`: a no-op is written after so much silence; `None` is never.
@@ -24,9 +24,9 @@ pub struct Settings {
     /// How long a quorum's acknowledgement makes its leader the active controller: nobody else can be elected in it.
     pub quorum_lease: Duration,
     /// How long the lease may be lapsed before the leader stops being active.
-    pub demotion_after: Duration,
+    pub demotion_timeout: Duration,
     /// How often leadership goes back to preferred replicas by itself (R3.72); `None` is never.
-    pub rebalance_interval: Option<Duration>,
+    pub leader_imbalance_check_interval: Option<Duration>,
     /// Who may do what, beside the rules; `None` is everybody everything.
     pub authorizer: Option<Authorizer>,
     /// Whom the cluster begins with; written once in its life, by whoever is active first with them.
@@ -50,12 +50,12 @@ impl Settings {
             cluster_id,
             session_timeout: config.session_timeout,
             disconnect_grace: config.disconnect_grace,
-            witnessed_silence: config.witness_timeout,
+            witness_silence_timeout: config.witness_timeout,
             heartbeat_interval: config.heartbeat_interval,
             idle_interval: config.idle_interval,
             quorum_lease: config.election.max,
-            demotion_after: config.election.max,
-            rebalance_interval: config.rebalance_interval,
+            demotion_timeout: config.election.max,
+            leader_imbalance_check_interval: config.rebalance_interval,
             authorizer: config.authorizer.clone(),
             initial_credentials: Vec::new(),
             mutation_window: config.mutation_window,
@@ -66,7 +66,7 @@ impl Settings {
     }
 
     /// The `min.insync.replicas` of its file, which eligible leader replicas begin with (R3.37).
-    pub(crate) fn min_in_sync_replicas(&self) -> u32 {
+    pub(crate) fn min_isr(&self) -> u32 {
         let minimum = self.node.integer(metadata::feature::MIN_ISR_CONFIG);
         u32::try_from(minimum).expect("the catalogue keeps it positive and small")
     }

@@ -14,7 +14,7 @@ pub struct Now {
 }
 
 /// Whether a request that may take so long has any time at all (R0.4).
-pub(crate) fn in_time(timeout_ms: i32) -> Result<(), Refusal> {
+pub(crate) fn check_timeout(timeout_ms: i32) -> Result<(), Refusal> {
     if timeout_ms <= 0 {
         return Err(Refusal::TimedOut { timeout_ms });
     }

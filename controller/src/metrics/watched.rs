@@ -85,7 +85,12 @@ impl Watch {
         if lacks == Some(Lack::Vote) {
             let me = desk.quorum.addressing().controller_id();
             return Some(
-                match desk.quorum.seats().get(&me).is_none_or(|seat| seat.counts()) {
+                match desk
+                    .quorum
+                    .seats()
+                    .get(&me)
+                    .is_none_or(|seat| seat.is_or_will_be_voter())
+                {
                     true => "learner: it has no vote yet".into(),
                     false => format!("observer: it has no vote; `millrace controller add {me}` gives it one"),
                 },

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use controller_core::voters::seats::{Claim, Part, Seat, Seats};
+use controller_core::voters::seats::{DesiredRole, MemberRole, QuorumMember, QuorumMembers};
 use futures::StreamExt;
 use ids::ControllerId;
 use millrace_proto::v1;
@@ -41,7 +41,7 @@ impl Quorum {
             .whereabouts()
             .seat_of(self.addressing.controller_id())
             .cloned();
-        if own.is_some_and(|seat| seat.claim == Claim::Removed && !seat.counts()) {
+        if own.is_some_and(|seat| seat.desired_role == DesiredRole::Removed && !seat.is_or_will_be_voter()) {
             return Err("it was removed".into());
         }
         let answers = self.ask_everybody().await?;
@@ -63,7 +63,10 @@ impl Quorum {
     async fn ask_everybody(&self) -> Result<Answers, String> {
         let own = self.answer_probe(&v1::ProbeRequest::default()).await;
         let mut answers = Answers::new();
-        let mut others = self.addressing.whereabouts().seated_as(Seat::counts);
+        let mut others = self
+            .addressing
+            .whereabouts()
+            .seated_as(QuorumMember::is_or_will_be_voter);
         others.remove(&self.addressing.controller_id());
         for (id, found) in look_for_all(&self.addressing, others)
             .collect::<BTreeMap<_, _>>()
@@ -92,13 +95,13 @@ impl Quorum {
 
     /// Appends the new membership as if `lost` had led once more and sent it. All the rest is an ordinary election, which this
     /// log wins: no other has an entry of so late a term.
-    async fn seat(&self, mut seats: Seats, answers: &Answers, lost: u64) -> Result<(), String> {
+    async fn seat(&self, mut seats: QuorumMembers, answers: &Answers, lost: u64) -> Result<(), String> {
         for answer in answers.values() {
-            let seat = Seat {
+            let seat = QuorumMember {
                 address: answer.address.clone(),
                 directory: answer.directory.clone(),
-                part: Part::Voter,
-                claim: Claim::Vote,
+                role: MemberRole::Voter,
+                desired_role: DesiredRole::Vote,
             };
             seats.insert(ControllerId(answer.id), seat);
         }

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use controller_core::voters::seats::{Claim, Part, Seats};
+use controller_core::voters::seats::{DesiredRole, MemberRole, QuorumMembers};
 use ids::{ControllerId, Term};
 use openraft::ServerState;
 use openraft::async_runtime::{Instant, WatchReceiver};
@@ -187,7 +187,7 @@ impl Quorum {
     }
 
     /// The seats, as they are committed.
-    pub fn seats(&self) -> Seats {
+    pub fn seats(&self) -> QuorumMembers {
         seats_in(
             self.raft
                 .metrics()
@@ -212,9 +212,9 @@ impl Quorum {
             .into_iter()
             .map(|(id, seat)| Member {
                 id,
-                votes: seat.part == Part::Voter,
-                is_to_vote: seat.claim == Claim::Vote,
-                is_removed: seat.part != Part::Voter && seat.claim == Claim::Removed,
+                votes: seat.role == MemberRole::Voter,
+                is_to_vote: seat.desired_role == DesiredRole::Vote,
+                is_removed: seat.role != MemberRole::Voter && seat.desired_role == DesiredRole::Removed,
                 address: self.address_of(id).unwrap_or(seat.address),
                 directory: seat.directory,
                 progress: self.progress_of(&seen, raft_id(id)),

@@ -6,7 +6,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use controller_core::voters::seats::{Part, Seats};
+use controller_core::voters::seats::{MemberRole, QuorumMembers};
 use ids::ControllerId;
 use millrace_proto::v1;
 use openraft::EntryPayload;
@@ -63,7 +63,7 @@ impl Opened {
     /// The directory of a controller that is the only voter by the newest membership here.
     pub fn directory_of_only(&self, me: ControllerId) -> Option<String> {
         let mut voters = self.seats();
-        voters.retain(|_, seat| seat.part == Part::Voter);
+        voters.retain(|_, seat| seat.role == MemberRole::Voter);
         voters
             .remove(&me)
             .filter(|_| voters.is_empty())
@@ -71,7 +71,7 @@ impl Opened {
     }
 
     /// By the newest membership here.
-    pub fn seats(&self) -> Seats {
+    pub fn seats(&self) -> QuorumMembers {
         let snapshot = self.newest.as_ref();
         let older = snapshot.map(|(meta, ..)| meta.last_membership.membership().clone());
         let entries = self.store.snapshot_of_entries().into_iter().rev();

@@ -6,9 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use controller_core::refusal::Refusal;
-use controller_core::voters::seats::{Claim, Part, Seat, Seats, Sighting, Situation};
-use controller_core::voters::steps::{self, Step};
-use controller_core::voters::wishes::Wish;
+use controller_core::voters::seats::{
+    DesiredRole, MemberRole, MembershipView, ProbedController, QuorumMember, QuorumMembers,
+};
+use controller_core::voters::steps::{self, ReconcileStep};
+use controller_core::voters::wishes::VoterRequest;
 use futures::StreamExt;
 use ids::ControllerId;
 use openraft::async_runtime::WatchReceiver;
@@ -58,23 +60,27 @@ impl Quorum {
         let sighted = self.sight(&self.situation()?.0).await;
         // That may have taken its time.
         let (now, basis) = self.situation()?;
-        let now = Situation { sighted, ..now };
+        let now = MembershipView {
+            probed: sighted,
+            ..now
+        };
         told.of_those_left_out(&now);
-        let Step::Seat(id, seat) = steps::next(&now)? else {
+        let ReconcileStep::SetMember(id, seat) = steps::next_step(&now)? else {
             self.hand_over(WRITE_TIME).await;
             return None;
         };
-        let written = tokio::time::timeout(WRITE_TIME, self.write(&now.seats, basis, id, seat.clone())).await;
+        let written =
+            tokio::time::timeout(WRITE_TIME, self.write(&now.members, basis, id, seat.clone())).await;
         written
             .ok()?
             .map_err(|why| tracing::debug!(why, "a seat was not changed"))
             .ok()?;
-        told.of_step(id, now.seats.get(&id), seat.as_ref());
+        told.of_step(id, now.members.get(&id), seat.as_ref());
         Some(())
     }
 
     /// What this node knows, if it leads and no change is open (R5.14).
-    fn situation(&self) -> Option<(Situation, Basis)> {
+    fn situation(&self) -> Option<(MembershipView, Basis)> {
         let is_free = self.leads_live_quorum(None) && !self.is_halfway();
         let metrics = self.raft.metrics();
         let seen = metrics.borrow_watched();
@@ -86,77 +92,79 @@ impl Quorum {
             seats_in(seen.membership_config.membership()),
             self.addressing.contacts(),
         );
-        let now = Situation {
+        let now = MembershipView {
             leader: self.addressing.controller_id(),
-            listed: contacts.listed.keys().copied().collect(),
-            is_listed_only: contacts.servers.is_empty() && !contacts.auto_join,
-            answering: seats
+            static_voters: contacts.listed.keys().copied().collect(),
+            is_static_config: contacts.servers.is_empty() && !contacts.auto_join,
+            responsive: seats
                 .keys()
                 .copied()
                 .filter(|id| self.answers(&seen, raft_id(*id)))
                 .collect(),
-            steady: self.trials.lock().steady(&seen),
-            sighted: BTreeMap::new(),
-            seats,
+            caught_up: self.trials.lock().steady(&seen),
+            probed: BTreeMap::new(),
+            members: seats,
         };
         Some((now, basis))
     }
 
     /// Looks for everybody about whom something may have to be done.
-    async fn sight(&self, now: &Situation) -> BTreeMap<ControllerId, Option<Sighting>> {
+    async fn sight(&self, now: &MembershipView) -> BTreeMap<ControllerId, Option<ProbedController>> {
         let mut open = self.addressing.whereabouts().others();
         open.retain(|id| {
-            let Some(seat) = now.seats.get(id) else {
+            let Some(seat) = now.members.get(id) else {
                 return true;
             };
-            let is_waiting = seat.part != Part::Voter && seat.claim != Claim::Removed;
+            let is_waiting = seat.role != MemberRole::Voter && seat.desired_role != DesiredRole::Removed;
             let has_moved = self.addressing.whereabouts().address(*id) != Some(&seat.address);
-            is_waiting || has_moved || !now.answering.contains(id)
+            is_waiting || has_moved || !now.responsive.contains(id)
         });
         let found = look_for_all(&self.addressing, open);
         let sighted = found.map(|(id, found)| (id, found.and_then(|found| self.sighting(found))));
         let mut sighted: BTreeMap<_, _> = sighted.collect().await;
-        let own = Sighting {
+        let own = ProbedController {
             address: self.addressing.contacts().own.clone(),
             directory: self.addressing.directory().to_owned(),
-            ..Sighting::default()
+            ..ProbedController::default()
         };
         sighted.insert(now.leader, Some(own));
         sighted
     }
 
-    fn sighting(&self, Found { address, reply }: Found) -> Option<Sighting> {
-        self.addressing.may_belong(&reply.cluster_id).then_some(Sighting {
-            address,
-            directory: reply.directory,
-            is_listed: reply.is_listed,
-            auto_join: reply.auto_join,
-            believes_in_a_vote: !reply.pristine && !reply.is_learning,
-        })
+    fn sighting(&self, Found { address, reply }: Found) -> Option<ProbedController> {
+        self.addressing
+            .may_belong(&reply.cluster_id)
+            .then_some(ProbedController {
+                address,
+                directory: reply.directory,
+                is_static_voter: reply.is_listed,
+                auto_join: reply.auto_join,
+                claims_to_be_voter: !reply.pristine && !reply.is_learning,
+            })
     }
 
     /// Commits one seat, in one entry.
     async fn write(
         &self,
-        before: &Seats,
+        before: &QuorumMembers,
         basis: Basis,
         id: ControllerId,
-        seat: Option<Seat>,
+        seat: Option<QuorumMember>,
     ) -> Result<(), String> {
         let unchanged = [Precondition::LastMembershipLogId {
             last_membership_log_id: basis,
         }];
         let written = match (before.get(&id), seat) {
             (Some(held), Some(seat)) if *held == seat => return Ok(()),
-            (Some(held), Some(seat)) if held.part == seat.part => {
+            (Some(held), Some(seat)) if held.role == seat.role => {
                 let change = ChangeMembers::SetNodes([seating::node((&id, &seat))].into());
                 self.raft.change_membership_if(change, true, unchanged).await
             }
             #[cfg(feature = "mutants")]
-            (_, Some(seat)) if seat.part == Part::Voter && crate::mutants::two_changes_at_once() => {
+            (_, Some(seat)) if seat.role == MemberRole::Voter && crate::mutants::two_changes_at_once() => {
                 let all = before
                     .iter()
-                    .filter(|(_, seat)| seat.part == Part::Learner && seat.counts());
+                    .filter(|(_, seat)| seat.role == MemberRole::Learner && seat.is_or_will_be_voter());
                 let change = ChangeMembers::AddVoterIds(all.map(|(id, _)| raft_id(*id)).collect());
                 self.raft.change_membership(change, true).await
             }
@@ -176,7 +184,7 @@ impl Quorum {
     ///
     /// # Errors
     /// Why it does not hold. Once it is written down it is carried out all the same, and the refusal says so.
-    pub async fn change_voter(&self, wish: &Wish, validate_only: bool) -> Result<(), Refusal> {
+    pub async fn change_voter(&self, wish: &VoterRequest, validate_only: bool) -> Result<(), Refusal> {
         let mut why = "another change of the voters is open".to_owned();
         let trying = async {
             loop {
@@ -189,7 +197,7 @@ impl Quorum {
                 tokio::time::sleep(WISH_INTERVAL).await;
             }
             why = "the change is written down, and is made as soon as the controllers answer".to_owned();
-            while !validate_only && !wish.is_fulfilled(&self.seats()) {
+            while !validate_only && !wish.is_complete(&self.seats()) {
                 tokio::time::sleep(WISH_INTERVAL).await;
             }
             Ok(())
@@ -199,18 +207,22 @@ impl Quorum {
     }
 
     /// False while another change is in the way.
-    async fn write_down(&self, wish: &Wish, validate_only: bool) -> Result<bool, Refusal> {
+    async fn write_down(&self, wish: &VoterRequest, validate_only: bool) -> Result<bool, Refusal> {
         if !self.leads_live_quorum(None) {
             return Err(Refusal::NotActive);
         }
         let Some((now, basis)) = self.situation() else {
             return Ok(false);
         };
-        if !validate_only && wish.is_fulfilled(&now.seats) {
+        if !validate_only && wish.is_complete(&now.members) {
             return Ok(true);
         }
-        let seat = wish.judge(&now)?;
-        Ok(validate_only || self.write(&now.seats, basis, wish.controller, seat).await.is_ok())
+        let seat = wish.validate(&now)?;
+        Ok(validate_only
+            || self
+                .write(&now.members, basis, wish.controller, seat)
+                .await
+                .is_ok())
     }
 
     /// Releases with static voters make a change in two entries. Where the lead was lost between them nobody writes the second, and until then
@@ -233,35 +245,35 @@ impl Quorum {
 }
 
 impl Told {
-    fn of_step(&mut self, id: ControllerId, before: Option<&Seat>, after: Option<&Seat>) {
+    fn of_step(&mut self, id: ControllerId, before: Option<&QuorumMember>, after: Option<&QuorumMember>) {
         let Some(seat) = after else {
             return tracing::info!(controller = id.0, "an observer is gone");
         };
         let is_replaced = before.is_some_and(|before| before.directory != seat.directory);
-        let what = match (before.map(|before| before.part), seat.part) {
-            _ if is_replaced && seat.claim == Claim::Vote => {
+        let what = match (before.map(|before| before.role), seat.role) {
+            _ if is_replaced && seat.desired_role == DesiredRole::Vote => {
                 self.returning.insert(id);
                 "taking a controller back, on another data directory"
             }
-            (Some(Part::Learner), Part::Voter) if self.returning.remove(&id) => {
+            (Some(MemberRole::Learner), MemberRole::Voter) if self.returning.remove(&id) => {
                 "controller has its vote again"
             }
-            (Some(Part::Learner), Part::Voter) => "controller has got a vote",
-            (Some(Part::Voter), Part::Learner) => "controller has no vote any more",
-            (None | Some(Part::Vacant), Part::Learner) => "controller is sent the log",
-            (_, Part::Vacant) => "controller is not sent the log",
+            (Some(MemberRole::Learner), MemberRole::Voter) => "controller has got a vote",
+            (Some(MemberRole::Voter), MemberRole::Learner) => "controller has no vote any more",
+            (None | Some(MemberRole::Vacant), MemberRole::Learner) => "controller is sent the log",
+            (_, MemberRole::Vacant) => "controller is not sent the log",
             _ => "controller's entry is updated",
         };
         tracing::info!(controller = id.0, seat.address, seat.directory, "{what}");
     }
 
-    fn of_those_left_out(&mut self, now: &Situation) {
-        for (id, seen) in &now.sighted {
-            let Some(seen) = seen.as_ref().filter(|seen| seen.believes_in_a_vote) else {
+    fn of_those_left_out(&mut self, now: &MembershipView) {
+        for (id, seen) in &now.probed {
+            let Some(seen) = seen.as_ref().filter(|seen| seen.claims_to_be_voter) else {
                 continue;
             };
             if now
-                .seats
+                .members
                 .get(id)
                 .is_none_or(|seat| seat.directory != seen.directory)
                 && self.left_out.insert(*id, seen.directory.clone()).as_ref() != Some(&seen.directory)

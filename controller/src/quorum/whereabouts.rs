@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use controller_core::voters::seats::{Part, Seat, Seats};
+use controller_core::voters::seats::{MemberRole, QuorumMember, QuorumMembers};
 use ids::ControllerId;
 use metadata::feature::SupportedFeatures;
 
@@ -57,7 +57,7 @@ pub struct Whereabouts {
     me: ControllerId,
     listed: BTreeMap<ControllerId, String>,
     /// By the newest membership, committed or not.
-    seats: Seats,
+    seats: QuorumMembers,
     heard: BTreeSet<(ControllerId, String)>,
     found: BTreeMap<ControllerId, String>,
     /// Of whom something was heard that nobody has looked into.
@@ -72,7 +72,7 @@ impl Whereabouts {
         Whereabouts {
             me,
             listed: contacts.listed.clone(),
-            seats: Seats::new(),
+            seats: QuorumMembers::new(),
             heard: BTreeSet::new(),
             found: BTreeMap::from([(me, contacts.own.clone())]),
             news: BTreeSet::new(),
@@ -81,7 +81,7 @@ impl Whereabouts {
     }
 
     /// The log says so now.
-    pub fn seat(&mut self, seats: Seats) {
+    pub fn seat(&mut self, seats: QuorumMembers) {
         let moved = seats
             .iter()
             .filter(|(id, seat)| **id != self.me && self.address(**id) != Some(&seat.address));
@@ -91,7 +91,7 @@ impl Whereabouts {
     }
 
     /// What the log says of one.
-    pub fn seat_of(&self, id: ControllerId) -> Option<&Seat> {
+    pub fn seat_of(&self, id: ControllerId) -> Option<&QuorumMember> {
         self.seats.get(&id)
     }
 
@@ -149,19 +149,19 @@ impl Whereabouts {
 
     /// Who has a vote by the log, or may have got one behind its end: those of the configuration that it does not know.
     pub fn voters(&self) -> BTreeSet<ControllerId> {
-        self.seated_as(|seat| seat.part == Part::Voter)
+        self.seated_as(|seat| seat.role == MemberRole::Voter)
     }
 
     /// Every other controller that may run.
     pub fn others(&self) -> BTreeSet<ControllerId> {
-        let mut others = self.seated_as(|seat| seat.part != Part::Vacant || seat.counts());
+        let mut others = self.seated_as(|seat| seat.role != MemberRole::Vacant || seat.is_or_will_be_voter());
         others.extend(self.heard.iter().map(|(id, _)| *id));
         others.remove(&self.me);
         others
     }
 
     /// Those with such a seat, and those of the configuration without any.
-    pub fn seated_as(&self, is_meant: impl Fn(&Seat) -> bool) -> BTreeSet<ControllerId> {
+    pub fn seated_as(&self, is_meant: impl Fn(&QuorumMember) -> bool) -> BTreeSet<ControllerId> {
         let all = self.seats.keys().chain(self.listed.keys()).copied();
         all.filter(|id| self.seats.get(id).is_none_or(&is_meant))
             .collect()

@@ -1,8 +1,8 @@
 //! Commands about rules, quotas and credentials: requests become commands, replies become messages. Must not decide.
 
 use controller_core::command::{
-    AclDeletion, AlterClientQuotas, AlterUserScramCredentials, Command, CreateAcls, DeleteAcls, GivenAcl,
-    GivenEntity, LimitWish, QuotaAlteration, Reply, ScramUpsertion,
+    AclDeletion, AlterClientQuotas, AlterUserScramCredentials, Command, CreateAcls, DeleteAcls,
+    QuotaAlteration, QuotaOp, RawAcl, RawQuotaEntity, Reply, ScramUpsertion,
 };
 use controller_core::refusal::Refusal;
 use metadata::access::{Acl, AclFilter, Rate, ScramCredential};
@@ -76,7 +76,7 @@ impl Admin {
             Ok(Reply::QuotasAltered(outcomes)) => {
                 let told = outcomes.into_iter().map(|outcome| v1::QuotaResult {
                     entity: parts(outcome.entity),
-                    refused: outcome.refused.and_then(|refusal| self.refused(&refusal)),
+                    refused: outcome.refusal.and_then(|refusal| self.refused(&refusal)),
                 });
                 reply.entries = told.collect();
             }
@@ -106,7 +106,7 @@ impl Admin {
             Ok(Reply::ScramCredentialsAltered(outcomes)) => {
                 let told = outcomes.into_iter().map(|outcome| v1::ScramResult {
                     user: outcome.user,
-                    refused: outcome.refused.and_then(|refusal| self.refused(&refusal)),
+                    refused: outcome.refusal.and_then(|refusal| self.refused(&refusal)),
                 });
                 reply.users = told.collect();
             }
@@ -122,8 +122,8 @@ fn number(given: i32) -> i8 {
     i8::try_from(given).unwrap_or(-1)
 }
 
-fn given(message: v1::Acl) -> GivenAcl {
-    GivenAcl {
+fn given(message: v1::Acl) -> RawAcl {
+    RawAcl {
         resource_type: number(message.resource_type),
         pattern_type: number(message.pattern_type),
         name: message.name,
@@ -164,21 +164,19 @@ fn filter(message: v1::AclFilter) -> Option<AclFilter> {
 fn quota(message: v1::QuotaAlteration) -> QuotaAlteration {
     let wish = |operation: v1::QuotaOperation| {
         let wish = match operation.value {
-            None => LimitWish::Remove,
-            Some(value) => {
-                Rate::new(value).map_or_else(|| LimitWish::Senseless(value.to_string()), LimitWish::Set)
-            }
+            None => QuotaOp::Remove,
+            Some(value) => Rate::new(value).map_or_else(|| QuotaOp::Invalid(value.to_string()), QuotaOp::Set),
         };
         (operation.key, wish)
     };
     let entity = message.entity.into_iter();
     QuotaAlteration {
         entity: entity.map(|part| (part.kind, part.name)).collect(),
-        limits: message.operations.into_iter().map(wish).collect(),
+        ops: message.operations.into_iter().map(wish).collect(),
     }
 }
 
-fn parts(entity: GivenEntity) -> Vec<v1::QuotaEntityPart> {
+fn parts(entity: RawQuotaEntity) -> Vec<v1::QuotaEntityPart> {
     let parts = entity.into_iter();
     parts
         .map(|(kind, name)| v1::QuotaEntityPart { kind, name })

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use controller_core::command::{
-    AlterConfigs, AlterPartition, Command, CreatePartitions, CreateTopics, DeleteTopics, ElectLeaders,
-    ElectionKind, ElectionOutcome, MorePartitionsOutcome, PartitionOutcome, Reply, TopicCreation,
-    TopicDeletion,
+    AlterConfigs, AlterPartition, Command, CreatePartitions, CreatePartitionsOutcome, CreateTopicResult,
+    CreateTopics, DeleteTopicResult, DeleteTopics, ElectLeaders, ElectionOutcome, ElectionType,
+    PartitionOutcome, Reply,
 };
 use controller_core::refusal::Refusal;
 use ids::{BrokerEpoch, BrokerId};
@@ -68,7 +68,7 @@ impl Admin {
         Some(self.0.refusal(refusal))
     }
 
-    fn creation(&self, creation: TopicCreation) -> v1::NewTopicResult {
+    fn creation(&self, creation: CreateTopicResult) -> v1::NewTopicResult {
         use v1::new_topic_result::Result as Made;
         let result = match creation.result {
             Ok(made) => Made::Made(v1::TopicMade {
@@ -84,11 +84,11 @@ impl Admin {
         }
     }
 
-    fn deletion(&self, deletion: TopicDeletion) -> v1::DeleteTopicResult {
+    fn deletion(&self, deletion: DeleteTopicResult) -> v1::DeleteTopicResult {
         v1::DeleteTopicResult {
             name: deletion.name,
             topic_id: deletion.topic.map(|id| id.to_string()),
-            refused: deletion.refused.map(|refusal| self.0.refusal(&refusal)),
+            refused: deletion.refusal.map(|refusal| self.0.refusal(&refusal)),
         }
     }
 
@@ -107,7 +107,7 @@ impl Admin {
             Ok(standing) => v1::PartitionOutcome {
                 leader: standing.leader.map(|leader| leader.0),
                 leader_epoch: standing.leader_epoch.0,
-                in_sync: standing.in_sync.iter().map(|broker| broker.0).collect(),
+                in_sync: standing.isr.iter().map(|broker| broker.0).collect(),
                 recovering: standing.recovery == LeaderRecovery::Recovering,
                 partition_epoch: standing.epoch.0,
                 ..named
@@ -288,9 +288,9 @@ impl v1::admin_server::Admin for Admin {
             throttle_ms,
             ..Default::default()
         };
-        let result = |outcome: MorePartitionsOutcome| v1::MorePartitionsResult {
+        let result = |outcome: CreatePartitionsOutcome| v1::MorePartitionsResult {
             name: outcome.name,
-            refused: outcome.refused.map(|refusal| self.0.refusal(&refusal)),
+            refused: outcome.refusal.map(|refusal| self.0.refusal(&refusal)),
         };
         match answer.result {
             Ok(Reply::PartitionsCreated(topics)) => reply.topics = topics.into_iter().map(result).collect(),
@@ -343,8 +343,8 @@ impl v1::admin_server::Admin for Admin {
     ) -> Result<Response<v1::ElectLeadersReply>, Status> {
         let request = request.into_inner();
         let kind = match request.kind() {
-            v1::ElectionKind::Preferred => ElectionKind::Preferred,
-            v1::ElectionKind::Unclean => ElectionKind::Unclean,
+            v1::ElectionKind::Preferred => ElectionType::Preferred,
+            v1::ElectionKind::Unclean => ElectionType::Unclean,
         };
         let named = |partition: v1::NamedPartition| (partition.topic, partition.partition);
         let partitions = request
@@ -365,7 +365,7 @@ impl v1::admin_server::Admin for Admin {
                 topic: outcome.topic,
                 partition: outcome.partition,
             }),
-            refused: outcome.refused.map(|refusal| self.0.refusal(&refusal)),
+            refused: outcome.refusal.map(|refusal| self.0.refusal(&refusal)),
         };
         match answer.result {
             Ok(Reply::LeadersElected(outcomes)) => {

@@ -34,9 +34,9 @@ pub(super) fn note(denials: &DenialLog, requester: &Requester, result: &Result<R
 fn refusals(reply: &Reply) -> Vec<&Refusal> {
     match reply {
         Reply::TopicsCreated(all) => all.iter().filter_map(|one| one.result.as_ref().err()).collect(),
-        Reply::TopicsDeleted(all) => all.iter().filter_map(|one| one.refused.as_ref()).collect(),
-        Reply::PartitionsCreated(all) => all.iter().filter_map(|one| one.refused.as_ref()).collect(),
-        Reply::LeadersElected(all) => all.iter().filter_map(|one| one.refused.as_ref()).collect(),
+        Reply::TopicsDeleted(all) => all.iter().filter_map(|one| one.refusal.as_ref()).collect(),
+        Reply::PartitionsCreated(all) => all.iter().filter_map(|one| one.refusal.as_ref()).collect(),
+        Reply::LeadersElected(all) => all.iter().filter_map(|one| one.refusal.as_ref()).collect(),
         Reply::ConfigsAltered(all) => all.iter().flatten().collect(),
         Reply::Throttled { reply, .. } => refusals(reply),
         _ => Vec::new(),
@@ -60,16 +60,16 @@ fn denied(refusal: &Refusal) -> Option<(Operation, ResourceType, &str)> {
 
 #[cfg(test)]
 mod tests {
-    use controller_core::command::TopicDeletion;
+    use controller_core::command::DeleteTopicResult;
 
     use super::*;
 
     #[test]
     fn what_is_denied_in_part_is_found() {
-        let deletion = |refused| TopicDeletion {
+        let deletion = |refused| DeleteTopicResult {
             name: Some("orders".to_owned()),
             topic: None,
-            refused,
+            refusal: refused,
         };
         let denial = Refusal::TopicAuthorizationFailed {
             operation: Operation::Delete,

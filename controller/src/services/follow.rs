@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use controller_core::feed::Give;
+use controller_core::feed::FeedItem;
 use ids::{MetadataOffset, Term};
 use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
@@ -191,18 +191,18 @@ impl Follower {
         loop {
             news.borrow_and_update();
             match self.desk.published.next(&mut follower) {
-                Give::Batches(batches) => {
+                FeedItem::Batches(batches) => {
                     for batch in batches {
                         self.send(Event::Batch(batch)).await?;
                     }
                     note(observed, follower.position());
                 }
-                Give::Snapshot(image) => self.send_snapshot(&image).await?,
-                Give::FollowAgain => {
+                FeedItem::Snapshot(image) => self.send_snapshot(&image).await?,
+                FeedItem::Resubscribe => {
                     let why = Status::aborted("the lineage differs: follow again");
                     return self.events.send(Err(why)).await.map_err(|_| Gone);
                 }
-                Give::Nothing => tokio::select! {
+                FeedItem::Nothing => tokio::select! {
                     // The sender lives as long as the desk.
                     _ = news.changed() => {}
                     _ = ticks.tick() => {

@@ -1,8 +1,8 @@
 //! Commands about nodes that come and go: replicas that move, brokers that are forgotten, voters.
 
-use controller_core::command::{Command, Reassign, Reassignment, Reply};
+use controller_core::command::{AlterPartitionReassignments, Command, Reassignment, Reply};
 use controller_core::refusal::Refusal;
-use controller_core::voters::wishes::{Change, Wish};
+use controller_core::voters::wishes::{VoterChange, VoterRequest};
 use ids::{BrokerId, ControllerId};
 use millrace_proto::v1;
 
@@ -18,7 +18,7 @@ impl Admin {
                 .target
                 .map(|target| target.brokers.into_iter().map(BrokerId).collect()),
         };
-        let command = Command::Reassign(Reassign {
+        let command = Command::AlterPartitionReassignments(AlterPartitionReassignments {
             partitions: request.partitions.into_iter().map(wish).collect(),
             keep_replication_factor: request.keep_replication_factor,
             timeout_ms: request.timeout_ms,
@@ -52,11 +52,11 @@ impl Admin {
     }
 
     pub(super) async fn change_seat(&self, request: v1::ChangeVoterRequest) -> v1::ChangeVoterReply {
-        let wish = Wish {
+        let wish = VoterRequest {
             change: match request.change() {
-                v1::VoterChange::Add => Change::Add,
-                v1::VoterChange::Remove => Change::Remove,
-                v1::VoterChange::Unregister => Change::Unregister,
+                v1::VoterChange::Add => VoterChange::Add,
+                v1::VoterChange::Remove => VoterChange::Remove,
+                v1::VoterChange::Unregister => VoterChange::Unregister,
             },
             controller: ControllerId(request.controller),
             directory: request.directory,

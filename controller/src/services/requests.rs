@@ -1,8 +1,8 @@
 //! What messages ask for, in the words of commands.
 
 use controller_core::command::{
-    AssignDirectories, Assignment, ConfigAlteration, ConfigOperation, ConfigWish, InSyncMember,
-    InSyncProposal, MorePartitions, NewTopic, TopicRef,
+    AlterPartitionEntry, AssignDirectories, ConfigAlteration, ConfigChange, ConfigOperation, IsrMember,
+    NewPartitions, NewTopic, ReplicaAssignment, TopicRef,
 };
 use ids::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, TopicId};
 use metadata::record::{ConfigResource, LeaderRecovery};
@@ -11,7 +11,7 @@ use millrace_proto::v1;
 
 pub fn new_topic(message: v1::NewTopic) -> NewTopic {
     let brokers = |ids: Vec<i32>| ids.into_iter().map(BrokerId).collect();
-    let assignments = message.assignments.into_iter().map(|given| Assignment {
+    let assignments = message.assignments.into_iter().map(|given| ReplicaAssignment {
         partition: given.partition,
         replicas: brokers(given.replicas),
     });
@@ -33,16 +33,16 @@ pub fn topic_ref(message: v1::TopicRef) -> Result<TopicRef, MalformedField> {
     }
 }
 
-pub fn proposal(message: v1::PartitionProposal) -> Result<InSyncProposal, MalformedField> {
-    let members = message.in_sync.into_iter().map(|member| InSyncMember {
+pub fn proposal(message: v1::PartitionProposal) -> Result<AlterPartitionEntry, MalformedField> {
+    let members = message.in_sync.into_iter().map(|member| IsrMember {
         broker: BrokerId(member.broker),
         epoch: member.broker_epoch.map(BrokerEpoch),
     });
-    Ok(InSyncProposal {
+    Ok(AlterPartitionEntry {
         partition: convert::parse_partition(&message.topic_id, message.partition)?,
         leader_epoch: LeaderEpoch(message.leader_epoch),
         partition_epoch: PartitionEpoch(message.partition_epoch),
-        in_sync: members.collect(),
+        isr: members.collect(),
         recovery: if message.recovering {
             LeaderRecovery::Recovering
         } else {
@@ -66,10 +66,10 @@ pub fn directories(message: &v1::AssignDirectoriesRequest) -> Result<AssignDirec
     })
 }
 
-pub fn more_partitions(message: v1::MorePartitions) -> MorePartitions {
+pub fn more_partitions(message: v1::MorePartitions) -> NewPartitions {
     let brokers = |replicas: v1::Replicas| replicas.brokers.into_iter().map(BrokerId).collect();
     let by_hand = message.assignments;
-    MorePartitions {
+    NewPartitions {
         name: message.name,
         count: message.count,
         assignments: by_hand.map(|by_hand| by_hand.partitions.into_iter().map(brokers).collect()),
@@ -87,17 +87,17 @@ pub fn config_alteration(message: v1::ConfigAlteration) -> Result<ConfigAlterati
                     .ok_or_else(|| MalformedField::new("value", format!("{:?} has none", entry.key)))?;
                 Ok((entry.key, value))
             };
-            ConfigWish::Replace(pairs.entries.into_iter().map(value).collect::<Result<_, _>>()?)
+            ConfigChange::Replace(pairs.entries.into_iter().map(value).collect::<Result<_, _>>()?)
         }
         Some(Wish::Adjust(adjust)) => {
             let operations = adjust.operations.into_iter().map(config_operation);
-            ConfigWish::Adjust(operations.collect::<Result<_, _>>()?)
+            ConfigChange::Incremental(operations.collect::<Result<_, _>>()?)
         }
         None => return Err(MalformedField::new("wish", "there is none")),
     };
     Ok(ConfigAlteration {
         resource: ConfigResource::try_from(resource)?,
-        wish,
+        change: wish,
     })
 }
 

@@ -85,7 +85,7 @@ impl Session {
                     if changed.is_err() || (served_in.is_some() && now != served_in) {
                         let active = self.desk.active_address();
                         self.say(Says::Moved(v1::Moved { active })).await;
-                        break StreamEnd::ClosedHere;
+                        break StreamEnd::ClosedLocally;
                     }
                 }
             }
@@ -189,7 +189,7 @@ fn registration(message: v1::Register) -> Result<Command, MalformedField> {
         rack: message.rack,
         directories: ids("directories", &message.directories, DirectoryId)?,
         previous_epoch: message.previous_epoch.map(BrokerEpoch),
-        unserved: ids("unserved", &message.unserved, IncarnationId)?,
+        unserved_incarnations: ids("unserved", &message.unserved, IncarnationId)?,
     }))
 }
 
@@ -206,12 +206,12 @@ fn heartbeat(message: v1::Heartbeat) -> Result<Command, MalformedField> {
             .cordoned
             .map(|it| ids("cordoned", &it.ids, DirectoryId))
             .transpose()?,
-        logs: message
+        log_reports: message
             .logs
             .into_iter()
             .map(TryInto::try_into)
             .collect::<Result<_, _>>()?,
-        testimony: message.testimony.into_iter().map(Into::into).collect(),
+        witness_reports: message.testimony.into_iter().map(Into::into).collect(),
     }))
 }
 

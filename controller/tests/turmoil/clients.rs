@@ -67,7 +67,7 @@ async fn register(inbox: &Inbox, at: At) -> Option<BrokerEpoch> {
         rack: None,
         directories: vec![DirectoryId(id(1_000 + number))],
         previous_epoch: None,
-        unserved: Vec::new(),
+        unserved_incarnations: Vec::new(),
     };
     match hand_in(inbox, Command::RegisterBroker(command))
         .await

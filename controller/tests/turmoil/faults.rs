@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use controller_core::voters::wishes::Change;
+use controller_core::voters::wishes::VoterChange;
 use host::{Entropy, SeededEntropy};
 use turmoil::Sim;
 
@@ -126,7 +126,7 @@ impl<'a> Faults<'a> {
             .iter()
             .filter_map(|at| Some((*at, self.world.leader()?)))
         {
-            self.world.order(leader, Order::Voter(Change::Add, at));
+            self.world.order(leader, Order::Voter(VoterChange::Add, at));
         }
     }
 
@@ -135,9 +135,9 @@ impl<'a> Faults<'a> {
         let free: Vec<At> = (self.world.shape.kept..self.world.sites.len()).collect();
         if let Some((at, leader)) = self.pick(&free).zip(self.world.leader()) {
             let change = if self.world.votes(at) {
-                Change::Remove
+                VoterChange::Remove
             } else {
-                Change::Add
+                VoterChange::Add
             };
             self.left_out.insert(at);
             self.order(leader, Order::Voter(change, at));

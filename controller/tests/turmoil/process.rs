@@ -15,7 +15,7 @@ use controller::space::Space;
 use controller_core::driver::Driver;
 use controller_core::driver::event::LogPosition;
 use controller_core::settings::Settings;
-use controller_core::voters::wishes::{Change, Wish};
+use controller_core::voters::wishes::{VoterChange, VoterRequest};
 use host::{Clock, Entropy, SeededEntropy, WallMs};
 use ids::{ControllerId, Moment};
 use metadata::config::{ControllerSettings, NodeConfig};
@@ -165,9 +165,9 @@ impl Process {
         Ok(())
     }
 
-    fn wish(&mut self, change: Change, at: At) {
+    fn wish(&mut self, change: VoterChange, at: At) {
         let quorum = self.quorum.clone();
-        let wish = Wish {
+        let wish = VoterRequest {
             change,
             controller: ControllerId(id(at)),
             directory: None,

@@ -12,7 +12,7 @@ use controller::quorum::drill::voters_in;
 use controller::quorum::log_backend::{Loaded, PURGED, VOTE};
 use controller::quorum::mem_backend::MemMedium;
 use controller::quorum::{Contacts, Layout, Timing};
-use controller_core::voters::wishes::Change;
+use controller_core::voters::wishes::VoterChange;
 use host::{Disk, SimDisk};
 use ids::ControllerId;
 use parking_lot::Mutex;
@@ -42,7 +42,7 @@ pub enum Order {
     /// Stop without a word, and start again at once: a leader comes back as itself.
     RestartInPlace,
     /// Change the vote of a controller, if it leads.
-    Voter(Change, At),
+    Voter(VoterChange, At),
 }
 
 /// Which controllers there are.

@@ -10,7 +10,7 @@ use broker_core::follow::{Lineage, Piece, Place};
 use controller_core::command::{Command, Reply};
 use controller_core::driver::Driver;
 use controller_core::driver::event::{CommandId, Effect, Event, LogPosition, Publication, TICK_INTERVAL_MS};
-use controller_core::feed::{Feed, Give, Limits, Subscription};
+use controller_core::feed::{Feed, FeedItem, FeedLimits, Subscription};
 use controller_core::liveness::{StreamEnd as DriverStreamEnd, StreamId};
 use controller_core::refusal::Refusal;
 use controller_core::settings::Settings;
@@ -61,7 +61,7 @@ impl Controller {
         settings: Settings,
         snapshot: Image,
         position: u64,
-        feed: Limits,
+        feed: FeedLimits,
         now: Duration,
     ) -> Self {
         let image = Arc::new(snapshot.clone());
@@ -89,7 +89,7 @@ impl Controller {
 
     /// Whether it is the active one.
     pub fn active_in(&self) -> Option<Term> {
-        self.driver.active_in()
+        self.driver.active_term()
     }
 
     /// The last position of the log that it applied.
@@ -127,15 +127,17 @@ impl Controller {
                     applied: self.image().next_offset,
                 }));
             }
-            Effect::Deposed { .. } => {
+            Effect::Deactivated { .. } => {
                 out.push(Output::Mark(Mark::ControllerDeposed));
                 self.end_sessions(at, out);
             }
-            Effect::Silent(lapse) => out.extend([
+            Effect::BrokerFenced(lapse) => out.extend([
                 Output::Mark(Mark::BrokerFenced),
                 Output::Fact(Fact::GivenUp(lapse)),
             ]),
-            Effect::ElectedUncleanly(survey) => out.push(Output::Fact(Fact::ElectedUncleanly(survey))),
+            Effect::UncleanElectionCommitted(survey) => {
+                out.push(Output::Fact(Fact::ElectedUncleanly(survey)))
+            }
             Effect::DecisionFailed { command, message } => {
                 self.alarm(format!("deciding {command:?} failed: {message}"), out);
             }
@@ -179,7 +181,7 @@ impl Controller {
     /// Who is active, as this node knows: the leader of the quorum, unless that is a node that is not active.
     fn active_hint(&self, at: At) -> Option<ControllerId> {
         at.leader
-            .filter(|leader| *leader != self.id || self.driver.active_in().is_some())
+            .filter(|leader| *leader != self.id || self.driver.active_term().is_some())
     }
 
     fn end_sessions(&mut self, at: At, out: &mut Vec<Output>) {
@@ -191,7 +193,7 @@ impl Controller {
                 at,
                 Event::StreamClosed {
                     stream,
-                    end: DriverStreamEnd::ClosedHere,
+                    end: DriverStreamEnd::ClosedLocally,
                 },
                 out,
             );
@@ -203,7 +205,7 @@ impl Controller {
         let Some(published) = publication.batch else {
             return;
         };
-        match published.application {
+        match published.outcome {
             ReplayOutcome::Applied => {
                 let size_bytes = published.bytes.len();
                 self.feed
@@ -226,14 +228,14 @@ impl Controller {
     /// Gives a follower everything that there is for it.
     fn feed_one(&mut self, _at: At, key: StreamKey, out: &mut Vec<Output>) {
         while let Some(follower) = self.followers.get_mut(&key) {
-            match follower.next(&self.feed) {
-                Give::Nothing => return,
-                Give::Batches(batches) => {
+            match follower.next_item(&self.feed) {
+                FeedItem::Nothing => return,
+                FeedItem::Batches(batches) => {
                     let words = batches.into_iter().map(Word::Batch);
                     out.extend(words.map(|word| Output::Say(key, word)));
                 }
-                Give::Snapshot(image) => say_snapshot(key, &image, out),
-                Give::FollowAgain => {
+                FeedItem::Snapshot(image) => say_snapshot(key, &image, out),
+                FeedItem::Resubscribe => {
                     self.followers.remove(&key);
                     out.push(Output::Close(key));
                 }
@@ -280,7 +282,7 @@ impl Controller {
             Purpose::Session => {
                 let stream = StreamId(self.next_stream);
                 self.next_stream += 1;
-                self.sessions.insert(key, (stream, self.driver.active_in()));
+                self.sessions.insert(key, (stream, self.driver.active_term()));
             }
             Purpose::Follow {
                 next_offset,
@@ -290,7 +292,7 @@ impl Controller {
                     next_offset,
                     last_term,
                 };
-                let follower = Subscription::begin(&self.feed, position);
+                let follower = Subscription::new(&self.feed, position);
                 let lineage = match follower.lineage_differs() {
                     true => Lineage::Differs,
                     false => Lineage::Same,
@@ -333,7 +335,7 @@ impl Controller {
                 self.term = self.term.max(term);
                 self.step(
                     at,
-                    Event::Led {
+                    Event::BecameLeader {
                         term,
                         log_end: LogPosition(end),
                     },
@@ -347,9 +349,9 @@ impl Controller {
                 };
                 self.step(at, event, out);
             }
-            QuorumTold::Lost => self.step(at, Event::Lost, out),
+            QuorumTold::Lost => self.step(at, Event::LeadershipLost, out),
             QuorumTold::Refused(term, base_offset) => {
-                self.step(at, Event::Refused { term, base_offset }, out);
+                self.step(at, Event::ProposalRejected { term, base_offset }, out);
             }
             QuorumTold::Committed(position, term, entry) => {
                 self.term = self.term.max(term);

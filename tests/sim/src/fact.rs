@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker_core::transaction::Decision;
-use controller_core::command::Survey;
-use controller_core::liveness::Lapse;
+use controller_core::command::UncleanElection;
+use controller_core::liveness::ExpiredSession;
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, MetadataOffset, Offset, PartitionEpoch,
     PartitionId, Term, TopicId,
@@ -126,9 +126,9 @@ pub enum Grant {
 #[derive(Clone, Debug)]
 pub enum Fact {
     /// The active controller fences a broker that has not asked for it.
-    GivenUp(Lapse),
+    GivenUp(ExpiredSession),
     /// The active controller has committed an unclean election.
-    ElectedUncleanly(Survey),
+    ElectedUncleanly(UncleanElection),
     /// What the logs held that it chose among.
     Weighed {
         /// Of which.

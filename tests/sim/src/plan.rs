@@ -361,7 +361,7 @@ pub struct Plan {
     /// Between checkpoints.
     pub checkpoint_interval: Duration,
     /// What controllers hold for followers, and hand out at once.
-    pub feed: feed::Limits,
+    pub feed: feed::FeedLimits,
     /// Idempotent producers.
     pub idempotent: usize,
     /// Producers without an id.
@@ -430,9 +430,9 @@ impl Plan {
             session_timeout: millis(*chance.pick(&[1500, 3000, 9000])),
             heartbeat_interval: millis(*chance.pick(&[300, 500])),
             checkpoint_interval: millis(*chance.pick(&[500, 2000, 5000])),
-            feed: feed::Limits {
+            feed: feed::FeedLimits {
                 tail_bytes_max: *chance.pick(&[500, 5_000, 100_000]),
-                look_bytes_max: *Chance::of(seed, "looks").pick(&[100, 2_000]),
+                read_bytes_max: *Chance::of(seed, "looks").pick(&[100, 2_000]),
             },
             idempotent: count(&mut chance, 1, 3),
             plain: count(&mut chance, 0, 1),

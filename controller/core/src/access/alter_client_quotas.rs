@@ -5,73 +5,77 @@ use std::collections::{BTreeMap, BTreeSet};
 use metadata::access::{EntityKind, EntityName, Operation, QuotaEntity, QuotaKey, Rate, canonical_ip};
 use metadata::record::Record;
 
-use crate::command::{AlterClientQuotas, LimitWish, QuotaOutcome, Reply};
-use crate::decision::{Decision, View};
+use crate::command::{AlterClientQuotas, QuotaOp, QuotaOutcome, Reply};
+use crate::decision::{Decision, DecisionContext};
 use crate::refusal::Refusal;
 
 /// So far a limit may be from a whole number and still be taken for it.
-const FRACTION_MAX: f64 = 1e-6;
+const INTEGER_TOLERANCE: f64 = 1e-6;
 
 /// An entity as it was given, by the kind of part.
-type Parts = BTreeMap<String, Option<String>>;
+type EntityParts = BTreeMap<String, Option<String>>;
 
 /// Changes quotas.
 ///
 /// # Errors
 /// When whoever asks may not. Refusals of single entities are in the reply.
-pub fn alter(view: &View<'_>, command: &AlterClientQuotas) -> Result<Decision, Refusal> {
-    view.expect_on_cluster(Operation::AlterConfigs)?;
+pub fn alter(context: &DecisionContext<'_>, command: &AlterClientQuotas) -> Result<Decision, Refusal> {
+    context.authorize_cluster(Operation::AlterConfigs)?;
     let mut records = Vec::new();
     let mut outcomes: Vec<QuotaOutcome> = Vec::new();
-    let mut places: BTreeMap<Parts, usize> = BTreeMap::new();
+    let mut index_by_entity: BTreeMap<EntityParts, usize> = BTreeMap::new();
     for entry in &command.entries {
-        let parts: Parts = entry.entity.iter().cloned().collect();
+        let parts: EntityParts = entry.entity.iter().cloned().collect();
         // As Kafka has it: what was asked first is done, and the answer tells of the second.
-        if let Some(place) = places.get(&parts) {
-            let why = "the entity is given more than once: only what was asked first counts";
-            outcomes[*place].refused = Some(Refusal::InvalidRequest(why.to_owned()));
+        if let Some(index) = index_by_entity.get(&parts) {
+            let reason = "the entity is given more than once: only what was asked first counts";
+            outcomes[*index].refusal = Some(Refusal::InvalidRequest(reason.to_owned()));
             continue;
         }
-        let result = changed(view, &parts, &entry.limits);
+        let result = records_for_entity(context, &parts, &entry.ops);
         outcomes.push(QuotaOutcome {
             entity: parts.clone().into_iter().collect(),
-            refused: result.map(|new| records.extend(new)).err(),
+            refusal: result.map(|new| records.extend(new)).err(),
         });
-        places.insert(parts, outcomes.len() - 1);
+        index_by_entity.insert(parts, outcomes.len() - 1);
     }
     if command.validate_only {
         records.clear();
     }
     Ok(Decision {
         records,
-        ..Decision::of(Reply::QuotasAltered(outcomes))
+        ..Decision::new(Reply::QuotasAltered(outcomes))
     })
 }
 
 /// The records of one entity: only for what becomes different.
-fn changed(view: &View<'_>, parts: &Parts, limits: &[(String, LimitWish)]) -> Result<Vec<Record>, Refusal> {
-    let entity = entity(parts)?;
-    let held = view.image.security.quotas.get(&entity);
+fn records_for_entity(
+    context: &DecisionContext<'_>,
+    parts: &EntityParts,
+    limits: &[(String, QuotaOp)],
+) -> Result<Vec<Record>, Refusal> {
+    let entity = parse_entity(parts)?;
+    let current = context.image.security.quotas.get(&entity);
     let mut seen = BTreeSet::new();
     let mut records = Vec::new();
-    for (name, wish) in limits {
+    for (name, op) in limits {
         if !seen.insert(name) {
             return Err(Refusal::InvalidRequest(format!(
                 "{name:?} is given more than once"
             )));
         }
         let key = QuotaKey::from_name(name);
-        let rate = match wish {
-            LimitWish::Remove => None,
-            LimitWish::Set(rate) => Some(limit(&entity, name, key, *rate)?),
-            LimitWish::Senseless(given) => {
-                let why = format!("{name}: {given} is no limit: give a number above 0, or remove the key");
-                return Err(Refusal::InvalidRequest(why));
+        let rate = match op {
+            QuotaOp::Remove => None,
+            QuotaOp::Set(rate) => Some(validate_quota_value(&entity, name, key, *rate)?),
+            QuotaOp::Invalid(given) => {
+                let reason = format!("{name}: {given} is no limit: give a number above 0, or remove the key");
+                return Err(Refusal::InvalidRequest(reason));
             }
         };
         // What nobody can have set can be removed all the same.
         let Some(key) = key else { continue };
-        if held.and_then(|held| held.get(&key)).copied() != rate {
+        if current.and_then(|current| current.get(&key)).copied() != rate {
             records.push(Record::QuotaSet {
                 entity: entity.clone(),
                 key,
@@ -82,10 +86,10 @@ fn changed(view: &View<'_>, parts: &Parts, limits: &[(String, LimitWish)]) -> Re
     Ok(records)
 }
 
-fn entity(parts: &Parts) -> Result<QuotaEntity, Refusal> {
+fn parse_entity(parts: &EntityParts) -> Result<QuotaEntity, Refusal> {
     let mut names = BTreeMap::new();
     for (kind, name) in parts {
-        let known = EntityKind::from_name(kind).ok_or_else(|| {
+        let entity_kind = EntityKind::from_name(kind).ok_or_else(|| {
             Refusal::InvalidRequest(format!(
                 "{kind:?} is nothing that a quota is for: give user, client-id, both of them, or ip"
             ))
@@ -93,12 +97,12 @@ fn entity(parts: &Parts) -> Result<QuotaEntity, Refusal> {
         let name = match name.as_deref() {
             None => EntityName::Default,
             Some("") => {
-                let why = format!(
+                let reason = format!(
                     "the name of {kind} is empty; no name at all is for whoever has no quota of his own"
                 );
-                return Err(Refusal::InvalidRequest(why));
+                return Err(Refusal::InvalidRequest(reason));
             }
-            Some(name) if known == EntityKind::Ip => {
+            Some(name) if entity_kind == EntityKind::Ip => {
                 let address = canonical_ip(name);
                 EntityName::Named(address.ok_or_else(|| {
                     Refusal::InvalidRequest(format!("{name:?} is no address: give one as 10.1.2.3"))
@@ -106,7 +110,7 @@ fn entity(parts: &Parts) -> Result<QuotaEntity, Refusal> {
             }
             Some(name) => EntityName::Named(name.to_owned()),
         };
-        names.insert(known, name);
+        names.insert(entity_kind, name);
     }
     let mut part = |kind| names.remove(&kind);
     let entity = QuotaEntity::from_parts(
@@ -120,24 +124,29 @@ fn entity(parts: &Parts) -> Result<QuotaEntity, Refusal> {
 }
 
 /// The limit, where the entity can have it (R4.31).
-fn limit(entity: &QuotaEntity, name: &str, key: Option<QuotaKey>, rate: Rate) -> Result<Rate, Refusal> {
+fn validate_quota_value(
+    entity: &QuotaEntity,
+    name: &str,
+    key: Option<QuotaKey>,
+    rate: Rate,
+) -> Result<Rate, Refusal> {
     let is_address = matches!(entity, QuotaEntity::Ip(_));
     let Some(key) = key.filter(|key| key.is_ip_quota() == is_address) else {
         let all = QuotaKey::ALL.iter();
-        let fitting = all.filter(|key| key.is_ip_quota() == is_address);
-        let fitting: Vec<&str> = fitting.map(|key| key.name()).collect();
+        let valid_keys = all.filter(|key| key.is_ip_quota() == is_address);
+        let valid_keys: Vec<&str> = valid_keys.map(|key| key.name()).collect();
         return Err(Refusal::InvalidRequest(format!(
             "{name:?} is no quota of such an entity: it has {}",
-            fitting.join(", ")
+            valid_keys.join(", ")
         )));
     };
     let value = rate.get();
     if let Some(highest) = key.integer_max() {
-        let whole = value.round();
-        let is_whole = (value - whole).abs() <= FRACTION_MAX && 1.0 <= whole && whole <= highest;
-        if !is_whole {
-            let why = format!("{name}: {value} is no whole number from 1 to {highest}");
-            return Err(Refusal::InvalidRequest(why));
+        let rounded = value.round();
+        let is_integer = (value - rounded).abs() <= INTEGER_TOLERANCE && 1.0 <= rounded && rounded <= highest;
+        if !is_integer {
+            let reason = format!("{name}: {value} is no whole number from 1 to {highest}");
+            return Err(Refusal::InvalidRequest(reason));
         }
     }
     Ok(rate)

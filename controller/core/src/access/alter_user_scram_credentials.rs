@@ -7,29 +7,32 @@ use metadata::access::{ITERATIONS_MAX, ITERATIONS_MIN, Operation, ScramMechanism
 use metadata::record::Record;
 
 use crate::command::{AlterUserScramCredentials, Reply, ScramOutcome, ScramUpsertion};
-use crate::decision::{Decision, View};
+use crate::decision::{Decision, DecisionContext};
 use crate::refusal::Refusal;
 
 /// Changes credentials: one of each user in a request.
 ///
 /// # Errors
 /// When whoever asks may not. Refusals of single users are in the reply.
-pub fn alter(view: &View<'_>, command: &AlterUserScramCredentials) -> Result<Decision, Refusal> {
-    view.expect_on_cluster(Operation::Alter)?;
-    let mut users = Users::default();
+pub fn alter(
+    context: &DecisionContext<'_>,
+    command: &AlterUserScramCredentials,
+) -> Result<Decision, Refusal> {
+    context.authorize_cluster(Operation::Alter)?;
+    let mut users = UserResults::default();
     for (user, mechanism) in &command.deletions {
-        users.judge(user, || deletion(view, user, *mechanism));
+        users.validate(user, || validate_deletion(context, user, *mechanism));
     }
     for wish in &command.upsertions {
-        users.judge(&wish.user, || upsertion(wish));
+        users.validate(&wish.user, || validate_upsertion(wish));
     }
     let mut records = Vec::new();
     let mut outcomes = Vec::new();
-    for user in users.in_order {
+    for user in users.order {
         let result = users.results.remove(user);
         outcomes.push(ScramOutcome {
             user: user.to_owned(),
-            refused: match result {
+            refusal: match result {
                 Some(Err(refusal)) => Some(refusal),
                 Some(Ok(record)) => {
                     records.push(record);
@@ -41,41 +44,41 @@ pub fn alter(view: &View<'_>, command: &AlterUserScramCredentials) -> Result<Dec
     }
     Ok(Decision {
         records,
-        ..Decision::of(Reply::ScramCredentialsAltered(outcomes))
+        ..Decision::new(Reply::ScramCredentialsAltered(outcomes))
     })
 }
 
 /// What comes of each user.
 #[derive(Default)]
-struct Users<'a> {
-    in_order: Vec<&'a str>,
+struct UserResults<'a> {
+    order: Vec<&'a str>,
     results: BTreeMap<&'a str, Result<Record, Refusal>>,
 }
 
-impl<'a> Users<'a> {
+impl<'a> UserResults<'a> {
     /// The first refusal of a user stays; whoever comes again without one is refused for that.
-    fn judge(&mut self, user: &'a str, judge: impl FnOnce() -> Result<Record, Refusal>) {
+    fn validate(&mut self, user: &'a str, validate: impl FnOnce() -> Result<Record, Refusal>) {
         match self.results.entry(user) {
-            Entry::Vacant(place) => {
-                place.insert(judge());
-                self.in_order.push(user);
+            Entry::Vacant(vacant) => {
+                vacant.insert(validate());
+                self.order.push(user);
             }
-            Entry::Occupied(mut held) if held.get().is_ok() => {
-                let why = format!(
+            Entry::Occupied(mut current) if current.get().is_ok() => {
+                let reason = format!(
                     "{user:?} is given more than once: one credential of a user is changed at a time"
                 );
-                *held.get_mut() = Err(Refusal::DuplicateResource(why));
+                *current.get_mut() = Err(Refusal::DuplicateResource(reason));
             }
             Entry::Occupied(_) => {}
         }
     }
 }
 
-fn deletion(view: &View<'_>, user: &str, mechanism: i8) -> Result<Record, Refusal> {
-    let mechanism = named(user, mechanism)?;
-    if view.image.security.scram.get(user, mechanism).is_none() {
-        let why = format!("{user:?} has no credential for {}", mechanism.name());
-        return Err(Refusal::ResourceNotFound(why));
+fn validate_deletion(context: &DecisionContext<'_>, user: &str, mechanism: i8) -> Result<Record, Refusal> {
+    let mechanism = validate_user_and_mechanism(user, mechanism)?;
+    if context.image.security.scram.get(user, mechanism).is_none() {
+        let reason = format!("{user:?} has no credential for {}", mechanism.name());
+        return Err(Refusal::ResourceNotFound(reason));
     }
     Ok(Record::ScramCredentialSet {
         user: user.to_owned(),
@@ -84,9 +87,9 @@ fn deletion(view: &View<'_>, user: &str, mechanism: i8) -> Result<Record, Refusa
     })
 }
 
-fn upsertion(wish: &ScramUpsertion) -> Result<Record, Refusal> {
-    let mechanism = named(&wish.user, wish.mechanism)?;
-    let credential = &wish.credential;
+fn validate_upsertion(upsertion: &ScramUpsertion) -> Result<Record, Refusal> {
+    let mechanism = validate_user_and_mechanism(&upsertion.user, upsertion.mechanism)?;
+    let credential = &upsertion.credential;
     if !(ITERATIONS_MIN..=ITERATIONS_MAX).contains(&credential.iterations) {
         return Err(Refusal::UnacceptableCredential(format!(
             "{} iterations: {ITERATIONS_MIN} to {ITERATIONS_MAX} are taken",
@@ -94,21 +97,21 @@ fn upsertion(wish: &ScramUpsertion) -> Result<Record, Refusal> {
         )));
     }
     // With keys of another length nobody could ever log in.
-    let is_whole = |key: &[u8]| key.len() == mechanism.key_bytes();
-    if !is_whole(&credential.stored_key) || !is_whole(&credential.server_key) {
+    let has_valid_length = |key: &[u8]| key.len() == mechanism.key_bytes();
+    if !has_valid_length(&credential.stored_key) || !has_valid_length(&credential.server_key) {
         return Err(Refusal::UnacceptableCredential(
             "the salted password is empty".to_owned(),
         ));
     }
     Ok(Record::ScramCredentialSet {
-        user: wish.user.clone(),
+        user: upsertion.user.clone(),
         mechanism,
         credential: Some(credential.clone()),
     })
 }
 
 /// The mechanism, where there is a user and there is such a one.
-fn named(user: &str, mechanism: i8) -> Result<ScramMechanism, Refusal> {
+fn validate_user_and_mechanism(user: &str, mechanism: i8) -> Result<ScramMechanism, Refusal> {
     if user.is_empty() {
         return Err(Refusal::UnacceptableCredential("the user has no name".to_owned()));
     }

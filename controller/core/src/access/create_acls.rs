@@ -4,32 +4,32 @@ use metadata::access::{Acl, CLUSTER_NAME, HostKind, Operation, PatternType, Perm
 use metadata::feature::RequiredLevel;
 use metadata::record::Record;
 
-use super::expect_rules_may_change;
-use crate::command::{CreateAcls, GivenAcl, Reply};
-use crate::decision::{Decision, View};
+use super::authorize_acl_change;
+use crate::command::{CreateAcls, RawAcl, Reply};
+use crate::decision::{Decision, DecisionContext};
 use crate::features::gate;
 use crate::refusal::Refusal;
 
 /// Kafka's numbers for "any", and for a name that rules are to hold for: words of filters.
-const WORDS_OF_FILTERS: [i8; 2] = [1, 2];
+const FILTER_ONLY_CODES: [i8; 2] = [1, 2];
 /// Adds rules. One that is there already is not added again, and that is no mistake.
 ///
 /// # Errors
 /// When whoever asks may not, or one of the rules is about anything. Refusals of single rules are in the reply.
-pub fn create(view: &View<'_>, command: &CreateAcls) -> Result<Decision, Refusal> {
-    expect_rules_may_change(view)?;
-    if command.acls.iter().any(is_a_filter) {
-        let why =
+pub fn create(context: &DecisionContext<'_>, command: &CreateAcls) -> Result<Decision, Refusal> {
+    authorize_acl_change(context)?;
+    if command.acls.iter().any(is_filter) {
+        let reason =
             "a rule names one type of resource, one operation and one permission: \"any\" is for filters";
-        return Err(Refusal::InvalidRequest(why.to_owned()));
+        return Err(Refusal::InvalidRequest(reason.to_owned()));
     }
-    let mut held = view.image.security.acls.clone();
+    let mut acls = context.image.security.acls.clone();
     let mut records = Vec::new();
     let mut refusals = Vec::new();
-    for given in &command.acls {
-        refusals.push(match read(view, given) {
+    for raw in &command.acls {
+        refusals.push(match validate_acl(context, raw) {
             Ok(acl) => {
-                if held.insert(acl.clone()) {
+                if acls.insert(acl.clone()) {
                     records.push(Record::AclAdded(acl));
                 }
                 None
@@ -39,41 +39,37 @@ pub fn create(view: &View<'_>, command: &CreateAcls) -> Result<Decision, Refusal
     }
     Ok(Decision {
         records,
-        ..Decision::of(Reply::AclsCreated(refusals))
+        ..Decision::new(Reply::AclsCreated(refusals))
     })
 }
 
-fn is_a_filter(given: &GivenAcl) -> bool {
-    let any = WORDS_OF_FILTERS[0];
-    [given.resource_type, given.operation, given.permission].contains(&any)
-        || WORDS_OF_FILTERS.contains(&given.pattern_type)
+fn is_filter(raw: &RawAcl) -> bool {
+    let any = FILTER_ONLY_CODES[0];
+    [raw.resource_type, raw.operation, raw.permission].contains(&any)
+        || FILTER_ONLY_CODES.contains(&raw.pattern_type)
 }
 
-fn read(view: &View<'_>, given: &GivenAcl) -> Result<Acl, Refusal> {
-    fn word<T>(found: Option<T>, what: &str, number: i8) -> Result<T, Refusal> {
+fn validate_acl(context: &DecisionContext<'_>, raw: &RawAcl) -> Result<Acl, Refusal> {
+    fn require_known<T>(found: Option<T>, what: &str, number: i8) -> Result<T, Refusal> {
         found.ok_or_else(|| Refusal::InvalidRequest(format!("there is no {what} {number}")))
     }
-    let invalid = |why: String| Err(Refusal::InvalidRequest(why));
+    let invalid = |reason: String| Err(Refusal::InvalidRequest(reason));
     let acl = Acl {
-        resource_type: word(
-            ResourceType::numbered(given.resource_type),
+        resource_type: require_known(
+            ResourceType::numbered(raw.resource_type),
             "type of resource",
-            given.resource_type,
+            raw.resource_type,
         )?,
-        pattern_type: word(
-            PatternType::numbered(given.pattern_type),
+        pattern_type: require_known(
+            PatternType::numbered(raw.pattern_type),
             "type of pattern",
-            given.pattern_type,
+            raw.pattern_type,
         )?,
-        operation: word(Operation::numbered(given.operation), "operation", given.operation)?,
-        permission: word(
-            Permission::numbered(given.permission),
-            "permission",
-            given.permission,
-        )?,
-        name: given.name.clone(),
-        principal: given.principal.clone(),
-        host: given.host.clone(),
+        operation: require_known(Operation::numbered(raw.operation), "operation", raw.operation)?,
+        permission: require_known(Permission::numbered(raw.permission), "permission", raw.permission)?,
+        name: raw.name.clone(),
+        principal: raw.principal.clone(),
+        host: raw.host.clone(),
     };
     if acl.name.is_empty() {
         return invalid("the resource has no name; * names all of a type".to_owned());
@@ -89,7 +85,7 @@ fn read(view: &View<'_>, given: &GivenAcl) -> Result<Acl, Refusal> {
             "{:?} is no host: give *, an address, or a range as 10.0.0.0/8",
             acl.host
         )),
-        HostKind::Range => gate::expect(view.image, RequiredLevel::FOR_CIDR_ACLS).map(|()| acl),
+        HostKind::Range => gate::require_levels(context.image, RequiredLevel::FOR_CIDR_ACLS).map(|()| acl),
         HostKind::Plain => Ok(acl),
     }
 }

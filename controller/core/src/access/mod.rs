@@ -9,13 +9,13 @@ pub mod delete_acls;
 
 use metadata::access::Operation;
 
-use crate::decision::View;
+use crate::decision::DecisionContext;
 use crate::refusal::Refusal;
 
 /// Rules are changed where there is somebody who decides by them, and by those who may (R4.50).
-fn expect_rules_may_change(view: &View<'_>) -> Result<(), Refusal> {
-    match view.settings.authorizer {
-        Some(_) => view.expect_on_cluster(Operation::Alter),
+fn authorize_acl_change(context: &DecisionContext<'_>) -> Result<(), Refusal> {
+    match context.settings.authorizer {
+        Some(_) => context.authorize_cluster(Operation::Alter),
         None => Err(Refusal::SecurityDisabled),
     }
 }

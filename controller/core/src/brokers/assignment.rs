@@ -1,7 +1,7 @@
 //! A broker tells in which of its log directories replicas lie: it has moved them, or its operator has (R3.81).
 
 use crate::command::{AssignDirectories, Reply};
-use crate::decision::{Decision, View, registered};
+use crate::decision::{Decision, DecisionContext, check_broker_epoch};
 use crate::leaders::departure;
 use crate::refusal::Refusal;
 
@@ -9,10 +9,15 @@ use crate::refusal::Refusal;
 ///
 /// # Errors
 /// When the broker is not registered under this epoch.
-pub fn assign(view: &View<'_>, command: &AssignDirectories) -> Result<Decision, Refusal> {
-    registered(view.image, command.broker, command.epoch)?;
+pub fn assign(context: &DecisionContext<'_>, command: &AssignDirectories) -> Result<Decision, Refusal> {
+    check_broker_epoch(context.image, command.broker, command.epoch)?;
     Ok(Decision {
-        records: departure::relocate(view.image, view.settings, command.broker, &command.replicas),
-        ..Decision::of(Reply::Done).splittable()
+        records: departure::handle_directory_assignments(
+            context.image,
+            context.settings,
+            command.broker,
+            &command.replicas,
+        ),
+        ..Decision::new(Reply::Done).splittable()
     })
 }

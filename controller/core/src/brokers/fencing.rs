@@ -3,7 +3,7 @@
 use ids::{BrokerEpoch, BrokerId};
 
 use crate::command::Reply;
-use crate::decision::{Decision, View, registered};
+use crate::decision::{Decision, DecisionContext, check_broker_epoch};
 use crate::leaders::departure;
 use crate::refusal::Refusal;
 
@@ -12,14 +12,18 @@ use crate::refusal::Refusal;
 ///
 /// # Errors
 /// When it is not registered under this epoch.
-pub fn fence_gone(view: &View<'_>, broker: BrokerId, epoch: BrokerEpoch) -> Result<Decision, Refusal> {
-    let held = registered(view.image, broker, epoch)?;
-    let records = match held.fenced {
+pub fn fence_broker(
+    context: &DecisionContext<'_>,
+    broker: BrokerId,
+    epoch: BrokerEpoch,
+) -> Result<Decision, Refusal> {
+    let current = check_broker_epoch(context.image, broker, epoch)?;
+    let records = match current.fenced {
         true => Vec::new(),
-        false => departure::fence(view.image, view.settings, broker, epoch),
+        false => departure::handle_broker_fenced(context.image, context.settings, broker, epoch),
     };
     Ok(Decision {
         records,
-        ..Decision::of(Reply::Done).splittable()
+        ..Decision::new(Reply::Done).splittable()
     })
 }

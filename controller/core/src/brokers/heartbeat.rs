@@ -7,14 +7,14 @@ use metadata::record::Record;
 
 use super::cordon;
 use crate::command::{Heartbeat, HeartbeatReply, Reply};
-use crate::decision::{Decision, View, registered};
+use crate::decision::{Decision, DecisionContext, check_broker_epoch};
 use crate::leaders::{departure, room};
-use crate::liveness::Liveness;
+use crate::liveness::BrokerLiveness;
 use crate::refusal::Refusal;
 
 /// What a broker is, and what it becomes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum BrokerControlState {
     /// Not trusted with anything.
     Fenced,
     /// In service.
@@ -25,7 +25,7 @@ pub enum Standing {
     ShutdownNow,
 }
 
-impl Standing {
+impl BrokerControlState {
     /// Why a broker comes to it.
     fn reason(self) -> &'static str {
         match self {
@@ -40,158 +40,176 @@ impl Standing {
 ///
 /// # Errors
 /// When the broker is not registered under this epoch (R1.21).
-pub fn heartbeat(view: &View<'_>, liveness: &Liveness, command: &Heartbeat) -> Result<Decision, Refusal> {
-    let broker = registered(view.image, command.broker, command.epoch)?;
+pub fn heartbeat(
+    context: &DecisionContext<'_>,
+    liveness: &BrokerLiveness,
+    command: &Heartbeat,
+) -> Result<Decision, Refusal> {
+    let broker = check_broker_epoch(context.image, command.broker, command.epoch)?;
     let is_caught_up = command.applied_end.is_some_and(|end| end > broker.registered_at);
-    let current = standing(liveness, command, broker);
-    let next = next(view, liveness, command, current, is_caught_up);
+    let current = current_state(liveness, command, broker);
+    let next = next_state(context, liveness, command, current, is_caught_up);
     let (mut records, mut reasons) = (Vec::new(), Vec::new());
-    let mut add = |records: &mut Vec<Record>, more: Vec<Record>, reason: &'static str| {
-        reasons.extend((!more.is_empty()).then_some(reason));
-        records.extend(more);
+    let mut add = |records: &mut Vec<Record>, additional: Vec<Record>, reason: &'static str| {
+        reasons.extend((!additional.is_empty()).then_some(reason));
+        records.extend(additional);
     };
     add(
         &mut records,
-        transition(view, command, broker, current, next),
+        transition_records(context, command, broker, current, next),
         next.reason(),
     );
-    let offline = offline_directories(view, command, &records);
+    let offline = offline_directory_records(context, command, &records);
     add(&mut records, offline, "a log directory failed");
-    if next == Standing::Unfenced {
-        let full = full_directories(view, liveness, command, &records);
+    if next == BrokerControlState::Unfenced {
+        let full = full_directory_records(context, liveness, command, &records);
         add(&mut records, full, "a disk is full");
     }
-    records.extend(cordon::change(view.image, broker, command));
+    records.extend(cordon::cordon_record(context.image, broker, command));
     let reply = HeartbeatReply {
         is_caught_up,
-        is_fenced: matches!(next, Standing::Fenced | Standing::ShutdownNow),
-        should_shut_down: next == Standing::ShutdownNow,
+        is_fenced: matches!(next, BrokerControlState::Fenced | BrokerControlState::ShutdownNow),
+        should_shut_down: next == BrokerControlState::ShutdownNow,
     };
     let decision = Decision {
         records,
-        ..Decision::of(Reply::Heartbeat(reply))
+        ..Decision::new(Reply::Heartbeat(reply))
             .splittable()
-            .because(reasons.join(", "))
+            .with_reason(reasons.join(", "))
     };
     Ok(match next {
-        Standing::ControlledShutdown => decision.shutting_down(command.broker, command.epoch),
+        BrokerControlState::ControlledShutdown => decision.shutting_down(command.broker, command.epoch),
         _ => decision,
     })
 }
 
 /// The shutdown offset is what tells a broker in controlled shutdown from one that must ask again, as after a
 /// failover (R1.33).
-fn standing(liveness: &Liveness, command: &Heartbeat, broker: &Broker) -> Standing {
+fn current_state(liveness: &BrokerLiveness, command: &Heartbeat, broker: &Broker) -> BrokerControlState {
     if broker.fenced {
-        return Standing::Fenced;
+        return BrokerControlState::Fenced;
     }
     match liveness.shutdown_end(command.broker, command.epoch) {
-        Some(_) => Standing::ControlledShutdown,
-        None => Standing::Unfenced,
+        Some(_) => BrokerControlState::ControlledShutdown,
+        None => BrokerControlState::Unfenced,
     }
 }
 
 /// The table of R1.24.
-fn next(
-    view: &View<'_>,
-    liveness: &Liveness,
+fn next_state(
+    context: &DecisionContext<'_>,
+    liveness: &BrokerLiveness,
     command: &Heartbeat,
-    current: Standing,
+    current: BrokerControlState,
     is_caught_up: bool,
-) -> Standing {
-    let leads = view.image.lookup().led_by(command.broker).next().is_some();
+) -> BrokerControlState {
+    let leads = context.image.lookup().led_by(command.broker).next().is_some();
     let (want_fence, want_shutdown) = (command.want_fence, command.want_shutdown);
     match current {
-        Standing::Fenced if want_shutdown => Standing::ShutdownNow,
-        Standing::Fenced if !want_fence && is_caught_up => Standing::Unfenced,
-        Standing::Fenced => Standing::Fenced,
-        Standing::Unfenced if want_fence && want_shutdown => Standing::ShutdownNow,
-        Standing::Unfenced if want_fence => Standing::Fenced,
-        Standing::Unfenced if want_shutdown && leads => Standing::ControlledShutdown,
-        Standing::Unfenced if want_shutdown => Standing::ShutdownNow,
-        Standing::Unfenced => Standing::Unfenced,
-        Standing::ControlledShutdown if !leads && moves_are_known(view.image, liveness, command) => {
-            Standing::ShutdownNow
+        BrokerControlState::Fenced if want_shutdown => BrokerControlState::ShutdownNow,
+        BrokerControlState::Fenced if !want_fence && is_caught_up => BrokerControlState::Unfenced,
+        BrokerControlState::Fenced => BrokerControlState::Fenced,
+        BrokerControlState::Unfenced if want_fence && want_shutdown => BrokerControlState::ShutdownNow,
+        BrokerControlState::Unfenced if want_fence => BrokerControlState::Fenced,
+        BrokerControlState::Unfenced if want_shutdown && leads => BrokerControlState::ControlledShutdown,
+        BrokerControlState::Unfenced if want_shutdown => BrokerControlState::ShutdownNow,
+        BrokerControlState::Unfenced => BrokerControlState::Unfenced,
+        BrokerControlState::ControlledShutdown
+            if !leads && leader_moves_applied(context.image, liveness, command) =>
+        {
+            BrokerControlState::ShutdownNow
         }
-        Standing::ControlledShutdown | Standing::ShutdownNow => Standing::ControlledShutdown,
+        BrokerControlState::ControlledShutdown | BrokerControlState::ShutdownNow => {
+            BrokerControlState::ControlledShutdown
+        }
     }
 }
 
 /// Every other active broker has applied the moves (R1.25).
-fn moves_are_known(image: &Image, liveness: &Liveness, command: &Heartbeat) -> bool {
+fn leader_moves_applied(image: &Image, liveness: &BrokerLiveness, command: &Heartbeat) -> bool {
     let shutdown_end = liveness.shutdown_end(command.broker, command.epoch);
     shutdown_end.is_some_and(|end| liveness.all_active_have_applied(image, end))
 }
 
-fn transition(
-    view: &View<'_>,
+fn transition_records(
+    context: &DecisionContext<'_>,
     command: &Heartbeat,
     broker: &Broker,
-    current: Standing,
-    next: Standing,
+    current: BrokerControlState,
+    next: BrokerControlState,
 ) -> Vec<Record> {
-    let (image, settings) = (view.image, view.settings);
+    let (image, settings) = (context.image, context.settings);
     let (id, epoch) = (command.broker, command.epoch);
     match (current, next) {
-        (Standing::Fenced, Standing::Unfenced) => {
+        (BrokerControlState::Fenced, BrokerControlState::Unfenced) => {
             // The unfence comes first: every prefix must have leaders that are active.
             // A shutdown that a fence cut short is over: whoever comes back wants to serve.
-            let was_leaving = broker.in_controlled_shutdown;
-            let mut records = vec![departure::standing(id, epoch, |change| {
+            let was_shutting_down = broker.in_controlled_shutdown;
+            let mut records = vec![departure::registration_change(id, epoch, |change| {
                 change.fenced = Some(false);
-                change.in_controlled_shutdown = was_leaving.then_some(false);
+                change.in_controlled_shutdown = was_shutting_down.then_some(false);
             })];
-            records.extend(departure::arrive(image, settings, id));
+            records.extend(departure::handle_broker_unfenced(image, settings, id));
             records
         }
-        (Standing::Unfenced, Standing::ControlledShutdown) => {
+        (BrokerControlState::Unfenced, BrokerControlState::ControlledShutdown) => {
             let mut records = Vec::new();
             if !broker.in_controlled_shutdown {
-                records.push(departure::standing(id, epoch, |change| {
+                records.push(departure::registration_change(id, epoch, |change| {
                     change.in_controlled_shutdown = Some(true);
                 }));
             }
-            records.extend(departure::leave(image, settings, id));
+            records.extend(departure::remove_from_isrs(image, settings, id));
             records
         }
-        (Standing::Unfenced, Standing::Fenced)
-        | (Standing::Unfenced | Standing::ControlledShutdown, Standing::ShutdownNow) => {
-            departure::fence(image, settings, id, epoch)
-        }
+        (BrokerControlState::Unfenced, BrokerControlState::Fenced)
+        | (
+            BrokerControlState::Unfenced | BrokerControlState::ControlledShutdown,
+            BrokerControlState::ShutdownNow,
+        ) => departure::handle_broker_fenced(image, settings, id, epoch),
         _ => Vec::new(),
     }
 }
 
 /// Failed directories are looked at after the transition, on what it leaves (R1.29).
-fn offline_directories(view: &View<'_>, command: &Heartbeat, so_far: &[Record]) -> Vec<Record> {
+fn offline_directory_records(
+    context: &DecisionContext<'_>,
+    command: &Heartbeat,
+    pending_records: &[Record],
+) -> Vec<Record> {
     if command.offline_directories.is_empty() {
         return Vec::new();
     }
-    departure::lose_directories(
-        &after(view, so_far),
-        view.settings,
+    departure::handle_directories_offline(
+        &image_after(context, pending_records),
+        context.settings,
         command.broker,
         &command.offline_directories,
     )
 }
 
 /// With every heartbeat while a disk is full: partitions come, and in-sync sets that needed this broker may need it no more.
-fn full_directories(
-    view: &View<'_>,
-    liveness: &Liveness,
+fn full_directory_records(
+    context: &DecisionContext<'_>,
+    liveness: &BrokerLiveness,
     command: &Heartbeat,
-    so_far: &[Record],
+    pending_records: &[Record],
 ) -> Vec<Record> {
     if command.full_directories.is_empty() {
         return Vec::new();
     }
-    room::leave(&after(view, so_far), view.settings, liveness, command.broker)
+    room::remove_from_isrs(
+        &image_after(context, pending_records),
+        context.settings,
+        liveness,
+        command.broker,
+    )
 }
 
-fn after(view: &View<'_>, so_far: &[Record]) -> Image {
-    let mut after = view.image.clone();
+fn image_after(context: &DecisionContext<'_>, pending_records: &[Record]) -> Image {
+    let mut after = context.image.clone();
     after
-        .replay_all(so_far)
+        .replay_all(pending_records)
         .expect("what was decided on an image replays on it");
     after
 }

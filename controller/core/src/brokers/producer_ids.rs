@@ -4,7 +4,7 @@ use ids::{BrokerEpoch, BrokerId, ProducerId};
 use metadata::record::Record;
 
 use crate::command::Reply;
-use crate::decision::{Decision, View, registered};
+use crate::decision::{Decision, DecisionContext, check_broker_epoch};
 use crate::refusal::Refusal;
 
 /// Ids in one block.
@@ -14,9 +14,13 @@ pub const BLOCK_SIZE: i32 = 1000;
 ///
 /// # Errors
 /// When the broker is not registered under this epoch, or no ids are left.
-pub fn allocate(view: &View<'_>, broker: BrokerId, epoch: BrokerEpoch) -> Result<Decision, Refusal> {
-    registered(view.image, broker, epoch)?;
-    let first = view.image.next_producer_id;
+pub fn allocate(
+    context: &DecisionContext<'_>,
+    broker: BrokerId,
+    epoch: BrokerEpoch,
+) -> Result<Decision, Refusal> {
+    check_broker_epoch(context.image, broker, epoch)?;
+    let first = context.image.next_producer_id;
     let next = first
         .0
         .checked_add(i64::from(BLOCK_SIZE))
@@ -28,7 +32,7 @@ pub fn allocate(view: &View<'_>, broker: BrokerId, epoch: BrokerEpoch) -> Result
     };
     Ok(Decision {
         records: vec![record],
-        ..Decision::of(Reply::ProducerIds {
+        ..Decision::new(Reply::ProducerIds {
             first,
             count: BLOCK_SIZE,
         })

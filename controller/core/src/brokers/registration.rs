@@ -9,76 +9,82 @@ use metadata::image::{Broker, Image};
 use metadata::record::{BrokerRegistered, LevelRange, Record};
 
 use crate::command::{RegisterBroker, Reply};
-use crate::decision::{Decision, View};
-use crate::leaders::departure::{self, Stop};
-use crate::liveness::{Hold, Liveness};
+use crate::decision::{Decision, DecisionContext};
+use crate::leaders::departure::{self, ShutdownKind};
+use crate::liveness::{BrokerLiveness, IdOwnership};
 use crate::mutants::{self, Mutant};
 use crate::refusal::Refusal;
-use crate::rules::eligible_replicas_served;
+use crate::rules::is_elr_enabled;
 
 /// Registers a broker process, or says why not.
 ///
 /// # Errors
 /// The first row of R1.1 that applies.
-pub fn register(view: &View<'_>, liveness: &Liveness, command: &RegisterBroker) -> Result<Decision, Refusal> {
-    let image = view.image;
+pub fn register(
+    context: &DecisionContext<'_>,
+    liveness: &BrokerLiveness,
+    command: &RegisterBroker,
+) -> Result<Decision, Refusal> {
+    let image = context.image;
     if let Some(given) = &command.cluster_id
-        && *given != view.settings.cluster_id
+        && *given != context.settings.cluster_id
     {
         return Err(Refusal::InconsistentClusterId {
-            held: view.settings.cluster_id.clone(),
+            held: context.settings.cluster_id.clone(),
             given: given.clone(),
         });
     }
-    let held = image.brokers.get(&command.broker).map(AsRef::as_ref);
-    free_to_take(view, liveness, command, held)?;
-    directories_are_sound(image, command)?;
-    features_fit(image, command)?;
-    Ok(match held {
-        Some(held) if held.incarnation == command.incarnation => amend(command, held),
-        _ => succeed(view, command, held),
+    let existing = image.brokers.get(&command.broker).map(AsRef::as_ref);
+    check_id_available(context, liveness, command, existing)?;
+    validate_directories(image, command)?;
+    validate_features(image, command)?;
+    Ok(match existing {
+        Some(existing) if existing.incarnation == command.incarnation => {
+            amend_registration(command, existing)
+        }
+        _ => register_new_incarnation(context, command, existing),
     })
 }
 
 /// Row 3, with the rulings for quick restarts: an id is held by a live session, unless whoever held it took leave,
 /// was fenced or was shutting down, or its stream broke (or never came, after a failover) and the newcomer brings the
 /// same directories, which no two live processes can share.
-fn free_to_take(
-    view: &View<'_>,
-    liveness: &Liveness,
+fn check_id_available(
+    context: &DecisionContext<'_>,
+    liveness: &BrokerLiveness,
     command: &RegisterBroker,
-    held: Option<&Broker>,
+    existing: Option<&Broker>,
 ) -> Result<(), Refusal> {
-    let Some(held) = held.filter(|held| held.incarnation != command.incarnation) else {
+    let Some(existing) = existing.filter(|existing| existing.incarnation != command.incarnation) else {
         return Ok(());
     };
-    let hold = liveness.hold(command.broker, held.epoch, view.now, view.settings);
-    let is_free = match hold {
-        Hold::Free => true,
-        Hold::StreamBroken => held.in_controlled_shutdown || same_directories(command, held),
-        Hold::Live => false,
+    let ownership = liveness.id_ownership(command.broker, existing.epoch, context.now, context.settings);
+    let is_free = match ownership {
+        IdOwnership::Free => true,
+        IdOwnership::StreamBroken => existing.in_controlled_shutdown || same_directories(command, existing),
+        IdOwnership::Live => false,
     };
     if is_free {
         return Ok(());
     }
     Err(Refusal::DuplicateBrokerRegistration {
         broker: command.broker,
-        held: held.incarnation,
-        epoch: held.epoch,
+        held: existing.incarnation,
+        epoch: existing.epoch,
     })
 }
 
-fn same_directories(command: &RegisterBroker, held: &Broker) -> bool {
+fn same_directories(command: &RegisterBroker, existing: &Broker) -> bool {
     let sorted = |ids: &[DirectoryId]| {
         let mut ids = ids.to_vec();
         ids.sort_unstable();
         ids
     };
-    sorted(&command.directories) == sorted(&held.directories)
+    sorted(&command.directories) == sorted(&existing.directories)
 }
 
 /// Row 5.
-fn directories_are_sound(image: &Image, command: &RegisterBroker) -> Result<(), Refusal> {
+fn validate_directories(image: &Image, command: &RegisterBroker) -> Result<(), Refusal> {
     let invalid = |reason: String| {
         Err(Refusal::InvalidRegistration {
             broker: command.broker,
@@ -107,7 +113,7 @@ fn directories_are_sound(image: &Image, command: &RegisterBroker) -> Result<(), 
 }
 
 /// Rows 6 to 8.
-fn features_fit(image: &Image, command: &RegisterBroker) -> Result<(), Refusal> {
+fn validate_features(image: &Image, command: &RegisterBroker) -> Result<(), Refusal> {
     let unsupported = |feature: &str, level: i16, offered: String| {
         Err(Refusal::UnsupportedVersion {
             broker: command.broker,
@@ -139,58 +145,74 @@ fn features_fit(image: &Image, command: &RegisterBroker) -> Result<(), Refusal> 
 }
 
 /// The same process again (R1.5): what it says of itself is replaced, its standing is not.
-fn amend(command: &RegisterBroker, held: &Broker) -> Decision {
+fn amend_registration(command: &RegisterBroker, existing: &Broker) -> Decision {
     let record = BrokerRegistered {
-        registered_at: Some(held.registered_at),
-        fenced: held.fenced,
-        in_controlled_shutdown: held.in_controlled_shutdown,
-        ..registered(command, held.epoch)
+        registered_at: Some(existing.registered_at),
+        fenced: existing.fenced,
+        in_controlled_shutdown: existing.in_controlled_shutdown,
+        ..registration_record(command, existing.epoch)
     };
     Decision {
         records: vec![Record::BrokerRegistered(record)],
-        ..Decision::of(Reply::Registered { epoch: held.epoch })
+        ..Decision::new(Reply::Registered {
+            epoch: existing.epoch,
+        })
     }
 }
 
 /// A new process (R1.3, R1.6). Its epoch is the offset at which it was decided.
-fn succeed(view: &View<'_>, command: &RegisterBroker, held: Option<&Broker>) -> Decision {
-    let epoch = BrokerEpoch(view.image.next_offset.0);
-    let mut records = left_behind(view, command, held);
-    records.push(Record::BrokerRegistered(registered(command, epoch)));
-    let reason = match held {
+fn register_new_incarnation(
+    context: &DecisionContext<'_>,
+    command: &RegisterBroker,
+    existing: Option<&Broker>,
+) -> Decision {
+    let epoch = BrokerEpoch(context.image.next_offset.0);
+    let mut records = previous_incarnation_records(context, command, existing);
+    records.push(Record::BrokerRegistered(registration_record(command, epoch)));
+    let reason = match existing {
         None => "started",
-        Some(held) if !held.directories.iter().all(|id| command.directories.contains(id)) => {
+        Some(existing)
+            if !existing
+                .directories
+                .iter()
+                .all(|id| command.directories.contains(id)) =>
+        {
             "started with another disk"
         }
-        Some(held) if stopped_cleanly(command, held) => "started again",
+        Some(existing) if had_clean_shutdown(command, existing) => "started again",
         Some(_) => "started again after an unclean stop",
     };
     Decision {
         records,
-        ..Decision::of(Reply::Registered { epoch })
+        ..Decision::new(Reply::Registered { epoch })
             .splittable()
-            .because(reason)
+            .with_reason(reason)
     }
 }
 
-fn left_behind(view: &View<'_>, command: &RegisterBroker, held: Option<&Broker>) -> Vec<Record> {
-    let (image, settings) = (view.image, view.settings);
-    let is_trusted = held.is_some_and(|held| stopped_cleanly(command, held))
+fn previous_incarnation_records(
+    context: &DecisionContext<'_>,
+    command: &RegisterBroker,
+    existing: Option<&Broker>,
+) -> Vec<Record> {
+    let (image, settings) = (context.image, context.settings);
+    let is_trusted = existing.is_some_and(|existing| had_clean_shutdown(command, existing))
         || mutants::is_selected(Mutant::UncleanRestartKeepsItsPlace);
-    let stop = match is_trusted || !eligible_replicas_served(image) {
-        true => Stop::Clean,
-        false => Stop::Unclean,
+    let shutdown = match is_trusted || !is_elr_enabled(image) {
+        true => ShutdownKind::Clean,
+        false => ShutdownKind::Unclean,
     };
-    departure::restart(image, settings, command.broker, stop, &command.directories)
+    departure::handle_broker_restart(image, settings, command.broker, shutdown, &command.directories)
 }
 
 /// Whether what the registered process left can be trusted (R1.6): it stopped in order, or was stopped before it heard
 /// of its epoch. A registration that was asked for may be decided when whoever asked is gone.
-fn stopped_cleanly(command: &RegisterBroker, held: &Broker) -> bool {
-    command.previous_epoch == Some(held.epoch) || command.unserved.contains(&held.incarnation)
+fn had_clean_shutdown(command: &RegisterBroker, existing: &Broker) -> bool {
+    command.previous_epoch == Some(existing.epoch)
+        || command.unserved_incarnations.contains(&existing.incarnation)
 }
 
-fn registered(command: &RegisterBroker, epoch: BrokerEpoch) -> BrokerRegistered {
+fn registration_record(command: &RegisterBroker, epoch: BrokerEpoch) -> BrokerRegistered {
     let mut features = command.features.clone();
     features.sort_by(|one, other| one.0.cmp(&other.0));
     BrokerRegistered {

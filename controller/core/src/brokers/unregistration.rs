@@ -6,7 +6,7 @@ use metadata::moves::CORDONED_LOG_DIRS;
 use metadata::record::{ConfigResource, Record};
 
 use crate::command::Reply;
-use crate::decision::{Decision, View};
+use crate::decision::{Decision, DecisionContext};
 use crate::leaders::departure;
 use crate::refusal::Refusal;
 
@@ -14,13 +14,13 @@ use crate::refusal::Refusal;
 ///
 /// # Errors
 /// When whoever asks may not alter the cluster, or there is no such broker.
-pub fn unregister(view: &View<'_>, broker: BrokerId) -> Result<Decision, Refusal> {
-    view.expect_on_cluster(Operation::Alter)?;
-    let held = view.image.brokers.get(&broker);
-    let epoch = held.ok_or(Refusal::BrokerNotRegistered(broker))?.epoch;
-    let mut records = departure::leave(view.image, view.settings, broker);
+pub fn unregister(context: &DecisionContext<'_>, broker: BrokerId) -> Result<Decision, Refusal> {
+    context.authorize_cluster(Operation::Alter)?;
+    let current = context.image.brokers.get(&broker);
+    let epoch = current.ok_or(Refusal::BrokerNotRegistered(broker))?.epoch;
+    let mut records = departure::remove_from_isrs(context.image, context.settings, broker);
     // Whoever gets the id next is there to take replicas.
-    if view.image.is_cordoned_dynamically(broker) {
+    if context.image.is_cordoned_dynamically(broker) {
         records.push(Record::ConfigChanged {
             resource: ConfigResource::Broker(broker),
             key: CORDONED_LOG_DIRS.to_owned(),
@@ -30,6 +30,6 @@ pub fn unregister(view: &View<'_>, broker: BrokerId) -> Result<Decision, Refusal
     records.push(Record::BrokerUnregistered { broker, epoch });
     Ok(Decision {
         records,
-        ..Decision::of(Reply::Done)
+        ..Decision::new(Reply::Done)
     })
 }

@@ -8,12 +8,12 @@ use crate::refusal::Refusal;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateAcls {
     /// As they were given.
-    pub acls: Vec<GivenAcl>,
+    pub acls: Vec<RawAcl>,
 }
 
 /// A rule as somebody gave it: with Kafka's numbers, which may mean nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct GivenAcl {
+pub struct RawAcl {
     /// What kind of resource.
     pub resource_type: i8,
     /// How it is named.
@@ -50,35 +50,36 @@ pub struct AlterClientQuotas {
 }
 
 /// Whom a quota is for, as somebody gave it: kinds of names, each with a name or for whoever has none.
-pub type GivenEntity = Vec<(String, Option<String>)>;
+pub type RawQuotaEntity = Vec<(String, Option<String>)>;
 
 /// What is to change about the quotas of one entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "ClientQuotaAlteration")]
 pub struct QuotaAlteration {
     /// Whose quotas.
-    pub entity: GivenEntity,
+    pub entity: RawQuotaEntity,
     /// What becomes of each key.
-    pub limits: Vec<(String, LimitWish)>,
+    pub ops: Vec<(String, QuotaOp)>,
 }
 
 /// What becomes of a limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LimitWish {
+pub enum QuotaOp {
     /// There is none any more.
     Remove,
     /// It is this.
     Set(Rate),
     /// This was given, which limits nothing.
-    Senseless(String),
+    Invalid(String),
 }
 
 /// What became of the quotas of one entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuotaOutcome {
     /// Whose; a kind that was given twice has its last name.
-    pub entity: GivenEntity,
+    pub entity: RawQuotaEntity,
     /// Why not.
-    pub refused: Option<Refusal>,
+    pub refusal: Option<Refusal>,
 }
 
 /// Credentials to be changed, those of each user for themselves, all in one batch (R4.40).
@@ -92,6 +93,7 @@ pub struct AlterUserScramCredentials {
 
 /// A new credential.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "UserScramCredentialUpsertion")]
 pub struct ScramUpsertion {
     /// Whose.
     pub user: String,
@@ -107,5 +109,5 @@ pub struct ScramOutcome {
     /// Whose.
     pub user: String,
     /// Why not.
-    pub refused: Option<Refusal>,
+    pub refusal: Option<Refusal>,
 }

@@ -27,7 +27,7 @@ pub struct RegisterBroker {
     /// The epoch in its clean-shutdown mark; `None` after an unclean stop (R1.15).
     pub previous_epoch: Option<BrokerEpoch>,
     /// The processes since that mark that never heard of an epoch, and so have served nothing.
-    pub unserved: Vec<IncarnationId>,
+    pub unserved_incarnations: Vec<IncarnationId>,
 }
 
 /// A broker's life sign.
@@ -50,13 +50,14 @@ pub struct Heartbeat {
     /// Directories that are to get no new replicas; `None` while it does not know its configuration (R1.14).
     pub cordoned_directories: Option<Vec<DirectoryId>>,
     /// Its logs that an unclean election may come to weigh.
-    pub logs: Vec<(PartitionId, LogReport)>,
+    pub log_reports: Vec<(PartitionId, LogReport)>,
     /// What it sees of the brokers that it watches.
-    pub testimony: Vec<WitnessReport>,
+    pub witness_reports: Vec<WitnessReport>,
 }
 
 /// A broker's standing after a heartbeat (R1.23).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "BrokerHeartbeatReply")]
 pub struct HeartbeatReply {
     /// It has applied its own registration.
     pub is_caught_up: bool,

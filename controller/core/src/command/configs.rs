@@ -17,20 +17,21 @@ pub struct ConfigAlteration {
     /// Whose configuration.
     pub resource: ConfigResource,
     /// How.
-    pub wish: ConfigWish,
+    pub change: ConfigChange,
 }
 
 /// A wish for the overrides of one resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ConfigWish {
+pub enum ConfigChange {
     /// These and no others from now on (R4.15).
     Replace(Vec<(String, String)>),
     /// The others stay; no key comes twice.
-    Adjust(Vec<(String, ConfigOperation)>),
+    Incremental(Vec<(String, ConfigOperation)>),
 }
 
 /// What happens to the value of one key (R4.10).
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "AlterConfigOp")]
 pub enum ConfigOperation {
     /// It becomes this.
     Set(String),

@@ -14,12 +14,12 @@ pub struct AlterPartition {
     /// Its incarnation.
     pub epoch: BrokerEpoch,
     /// One wish per partition.
-    pub partitions: Vec<InSyncProposal>,
+    pub partitions: Vec<AlterPartitionEntry>,
 }
 
 /// A leader's wish for one in-sync set.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InSyncProposal {
+pub struct AlterPartitionEntry {
     /// Which partition.
     pub partition: PartitionId,
     /// The leadership that it was made in.
@@ -27,14 +27,14 @@ pub struct InSyncProposal {
     /// The state that it was made on.
     pub partition_epoch: PartitionEpoch,
     /// The in-sync set from now on.
-    pub in_sync: Vec<InSyncMember>,
+    pub isr: Vec<IsrMember>,
     /// Whether the leader has recovered from an unclean election.
     pub recovery: LeaderRecovery,
 }
 
 /// A member of a proposed in-sync set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct InSyncMember {
+pub struct IsrMember {
     /// Which broker.
     pub broker: BrokerId,
     /// The incarnation that fetched; `None` skips the check.
@@ -47,18 +47,18 @@ pub struct PartitionOutcome {
     /// Which partition.
     pub partition: PartitionId,
     /// The state after the change, or why it stays as it was.
-    pub result: Result<PartitionStanding, Refusal>,
+    pub result: Result<LeaderAndIsr, Refusal>,
 }
 
 /// A partition as its leader must know it (R3.53).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PartitionStanding {
+pub struct LeaderAndIsr {
     /// Who leads.
     pub leader: Option<BrokerId>,
     /// In which leadership.
     pub leader_epoch: LeaderEpoch,
     /// Who is in sync.
-    pub in_sync: Vec<BrokerId>,
+    pub isr: Vec<BrokerId>,
     /// Whether the leader is recovering.
     pub recovery: LeaderRecovery,
     /// Which state this is.
@@ -69,7 +69,7 @@ pub struct PartitionStanding {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ElectLeaders {
     /// Which leader is to be found.
-    pub kind: ElectionKind,
+    pub kind: ElectionType,
     /// For which partitions, by topic name and index; `None` is for all.
     pub partitions: Option<Vec<(String, i32)>>,
     /// Zero or less is refused (R0.4).
@@ -78,7 +78,7 @@ pub struct ElectLeaders {
 
 /// Which leader an election is to find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ElectionKind {
+pub enum ElectionType {
     /// The preferred replica.
     Preferred,
     /// Any live replica, at the price of lost records, where there is no leader.
@@ -93,12 +93,12 @@ pub struct ElectionOutcome {
     /// The partition, as given.
     pub partition: i32,
     /// Why there is no other leader.
-    pub refused: Option<Refusal>,
+    pub refusal: Option<Refusal>,
 }
 
 /// What is known of the logs of a partition at an unclean election.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Survey {
+pub struct UncleanElection {
     /// Which.
     pub id: PartitionId,
     /// Its name.
@@ -117,46 +117,46 @@ pub struct Candidate {
     /// Its broker is active, and its directory works.
     pub can_lead: bool,
     /// It is in sync or eligible.
-    pub has_everything: bool,
+    pub is_in_isr_or_elr: bool,
     /// Where its log ends; `None` where it has not said it.
-    pub reach: Option<LogEndPosition>,
+    pub log_end: Option<LogEndPosition>,
     /// What it knew to be committed.
-    pub committed_end: Option<i64>,
+    pub high_watermark: Option<i64>,
 }
 
-impl Survey {
+impl UncleanElection {
     /// How many records are known to be committed beyond the chosen log; there may be more. `None` where that has not said its end.
     #[must_use]
-    pub fn given_up(&self) -> Option<i64> {
-        let committed = self.replicas.iter().filter_map(|it| it.committed_end).max()?;
-        Some((committed - self.chosen_reach()?.end_offset).max(0))
+    pub fn records_lost(&self) -> Option<i64> {
+        let committed = self.replicas.iter().filter_map(|it| it.high_watermark).max()?;
+        Some((committed - self.chosen_log_end()?.end_offset).max(0))
     }
 
-    fn chosen_reach(&self) -> Option<LogEndPosition> {
+    fn chosen_log_end(&self) -> Option<LogEndPosition> {
         self.replicas
             .iter()
             .find(|it| Some(it.broker) == self.chosen)?
-            .reach
+            .log_end
     }
 }
 
-impl std::fmt::Display for Survey {
+impl std::fmt::Display for UncleanElection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (name, Some(chosen)) = (&self.name, self.chosen) else {
             return write!(f, "no replica of {} can lead", self.name);
         };
-        match self.chosen_reach() {
-            Some(reach) => write!(
+        match self.chosen_log_end() {
+            Some(log_end) => write!(
                 f,
                 "{name} goes on with the log of broker {chosen}, which ends at {}",
-                reach.end_offset
+                log_end.end_offset
             )?,
             None => write!(
                 f,
                 "{name} goes on with the log of broker {chosen}, which has not said where it ends"
             )?,
         }
-        match self.given_up() {
+        match self.records_lost() {
             Some(count @ 1..) => write!(f, ": at least {count} committed records are given up"),
             _ => f.write_str(": whether committed records are given up is not known"),
         }

@@ -16,20 +16,20 @@ use ids::{BrokerEpoch, BrokerId, PartitionId, ProducerId};
 use crate::refusal::{PartitionName, Refusal};
 
 pub use access::{
-    AclDeletion, AlterClientQuotas, AlterUserScramCredentials, CreateAcls, DeleteAcls, GivenAcl, GivenEntity,
-    LimitWish, QuotaAlteration, QuotaOutcome, ScramOutcome, ScramUpsertion,
+    AclDeletion, AlterClientQuotas, AlterUserScramCredentials, CreateAcls, DeleteAcls, QuotaAlteration,
+    QuotaOp, QuotaOutcome, RawAcl, RawQuotaEntity, ScramOutcome, ScramUpsertion,
 };
 pub use brokers::{AssignDirectories, Heartbeat, HeartbeatReply, RegisterBroker};
-pub use configs::{AlterConfigs, ConfigAlteration, ConfigOperation, ConfigWish};
+pub use configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOperation};
 pub use features::{FeatureUpdate, UpdateFeatures, UpgradeType};
 pub use leaders::{
-    AlterPartition, Candidate, ElectLeaders, ElectionKind, ElectionOutcome, InSyncMember, InSyncProposal,
-    PartitionOutcome, PartitionStanding, Survey,
+    AlterPartition, AlterPartitionEntry, Candidate, ElectLeaders, ElectionOutcome, ElectionType, IsrMember,
+    LeaderAndIsr, PartitionOutcome, UncleanElection,
 };
-pub use reassignment::{Reassign, Reassignment};
+pub use reassignment::{AlterPartitionReassignments, Reassignment};
 pub use topics::{
-    Assignment, CreatePartitions, CreateTopics, DeleteTopics, MorePartitions, MorePartitionsOutcome,
-    NewTopic, TopicCreation, TopicDeletion, TopicMade, TopicRef,
+    CreatePartitions, CreatePartitionsOutcome, CreateTopicResult, CreateTopics, CreatedTopic,
+    DeleteTopicResult, DeleteTopics, NewPartitions, NewTopic, ReplicaAssignment, TopicRef,
 };
 
 /// Something to be decided.
@@ -40,7 +40,7 @@ pub enum Command {
     /// Take note of a broker's life sign and of what it wants (R1.20).
     Heartbeat(Heartbeat),
     /// Fence a broker that was silent for a session timeout (R1.30).
-    SessionLapsed {
+    SessionExpired {
         /// Which.
         broker: BrokerId,
         /// Its incarnation when it was last heard.
@@ -54,14 +54,14 @@ pub enum Command {
         epoch: BrokerEpoch,
     },
     /// Fence a broker that other brokers miss as well.
-    WitnessedGone {
+    WitnessedFailure {
         /// Which.
         broker: BrokerId,
         /// Its incarnation when it was last heard.
         epoch: BrokerEpoch,
     },
     /// Fence a broker that took leave without being let go.
-    TookLeave {
+    SessionClosed {
         /// Which.
         broker: BrokerId,
         /// Its incarnation when it took leave.
@@ -99,13 +99,13 @@ pub enum Command {
     /// Change what users log in with (R4.40).
     AlterUserScramCredentials(AlterUserScramCredentials),
     /// Give partitions other replicas, or cancel that (R3.60).
-    Reassign(Reassign),
+    AlterPartitionReassignments(AlterPartitionReassignments),
     /// Forget a broker (R1.40).
     UnregisterBroker(BrokerId),
     /// Finalise feature levels (R4.80).
     UpdateFeatures(UpdateFeatures),
     /// Give partitions the leader with the best log, where an unclean election is allowed.
-    ElectBestLogs(Vec<PartitionId>),
+    ElectUncleanLeaders(Vec<PartitionId>),
     /// Say whom an unclean election would choose, and at which price.
     PreviewElection(PartitionName),
 }
@@ -121,9 +121,9 @@ pub enum Reply {
     /// The broker's standing.
     Heartbeat(HeartbeatReply),
     /// One result per topic name, in the order in which names first came up.
-    TopicsCreated(Vec<TopicCreation>),
+    TopicsCreated(Vec<CreateTopicResult>),
     /// One result per topic.
-    TopicsDeleted(Vec<TopicDeletion>),
+    TopicsDeleted(Vec<DeleteTopicResult>),
     /// One result per partition, in the order of the request.
     PartitionsAltered(Vec<PartitionOutcome>),
     /// A block of producer ids.
@@ -134,7 +134,7 @@ pub enum Reply {
         count: i32,
     },
     /// One result per topic name, in the order in which names first came up.
-    PartitionsCreated(Vec<MorePartitionsOutcome>),
+    PartitionsCreated(Vec<CreatePartitionsOutcome>),
     /// Why not, per resource, in the order of the request.
     ConfigsAltered(Vec<Option<Refusal>>),
     /// One result per partition, in the order of the request; of an election for all only those that were elected or
@@ -158,7 +158,7 @@ pub enum Reply {
     /// Why not, per partition, in the order of the request.
     Reassigned(Vec<Option<Refusal>>),
     /// What an unclean election would do.
-    Surveyed(Survey),
+    ElectionPreviewed(UncleanElection),
     /// Nothing to say.
     Done,
 }

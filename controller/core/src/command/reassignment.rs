@@ -4,7 +4,7 @@ use ids::BrokerId;
 
 /// Other replicas for some partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reassign {
+pub struct AlterPartitionReassignments {
     /// Each is judged by itself.
     pub partitions: Vec<Reassignment>,
     /// A target of another size is refused.

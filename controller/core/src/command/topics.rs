@@ -29,14 +29,14 @@ pub struct NewTopic {
     /// How many replicas; `None` is `default.replication.factor`.
     pub replication_factor: Option<i32>,
     /// Replicas by hand; goes with neither of the two above.
-    pub assignments: Vec<Assignment>,
+    pub assignments: Vec<ReplicaAssignment>,
     /// Configuration as given; a key given twice has its last value.
     pub configs: Vec<(String, Option<String>)>,
 }
 
 /// The replicas of one partition, by hand.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Assignment {
+pub struct ReplicaAssignment {
     /// Which partition, as given.
     pub partition: i32,
     /// Its replicas, preferred leader first.
@@ -45,16 +45,16 @@ pub struct Assignment {
 
 /// What became of one topic to be created.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopicCreation {
+pub struct CreateTopicResult {
     /// The name, as given.
     pub name: String,
     /// What was made, or why not.
-    pub result: Result<TopicMade, Refusal>,
+    pub result: Result<CreatedTopic, Refusal>,
 }
 
 /// A topic that was created, or with `validate_only` would have been.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TopicMade {
+pub struct CreatedTopic {
     /// Its identity.
     pub topic: TopicId,
     /// How many partitions.
@@ -85,20 +85,20 @@ pub enum TopicRef {
 
 /// What became of one topic to be deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopicDeletion {
+pub struct DeleteTopicResult {
     /// Its name, if it was given or found.
     pub name: Option<String>,
     /// Its id, if it was given or found.
     pub topic: Option<TopicId>,
     /// Why not.
-    pub refused: Option<Refusal>,
+    pub refusal: Option<Refusal>,
 }
 
 /// More partitions for topics: each for itself, all in one batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreatePartitions {
     /// The topics.
-    pub topics: Vec<MorePartitions>,
+    pub topics: Vec<NewPartitions>,
     /// Check everything, write nothing.
     pub validate_only: bool,
     /// Zero or less is refused (R0.4).
@@ -111,7 +111,7 @@ pub struct CreatePartitions {
 
 /// One topic that is to have more partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MorePartitions {
+pub struct NewPartitions {
     /// Its name, as given.
     pub name: String,
     /// How many it is to have, those that it has included.
@@ -122,9 +122,9 @@ pub struct MorePartitions {
 
 /// What became of one topic that was to have more partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MorePartitionsOutcome {
+pub struct CreatePartitionsOutcome {
     /// The name, as given.
     pub name: String,
     /// Why not.
-    pub refused: Option<Refusal>,
+    pub refusal: Option<Refusal>,
 }

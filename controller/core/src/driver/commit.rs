@@ -11,13 +11,13 @@ use metadata::replay::ReplayOutcome;
 
 use super::event::{Effect, Entry, LogPosition, Publication, PublishedBatch, Quarantine};
 use super::role::Stage;
-use super::{Driver, Proposal, Waiting};
+use super::{DeferredReply, Driver, Proposal};
 use crate::mutants::{self, Mutant};
 use crate::mutations::partitions_changed;
 use crate::refusal::Refusal;
 
 impl Driver {
-    pub(super) fn applied(
+    pub(super) fn on_applied(
         &mut self,
         position: LogPosition,
         term: Term,
@@ -39,19 +39,17 @@ impl Driver {
         };
         self.position = position;
         self.applied_term = Some(term);
-        self.role.entry_applied(term);
-        let outcome = batch
-            .as_ref()
-            .map(|batch| (batch.bytes.clone(), batch.application));
+        self.role.on_entry_applied(term);
+        let outcome = batch.as_ref().map(|batch| (batch.bytes.clone(), batch.outcome));
         effects.push(Effect::Publish(Publication {
             position,
             image: Arc::clone(&self.committed),
             batch,
         }));
-        if let Some((bytes, application)) = outcome {
-            self.outcome(term, &bytes, application, effects);
+        if let Some((bytes, replay_outcome)) = outcome {
+            self.resolve_proposal(term, &bytes, replay_outcome, effects);
         }
-        self.answer_waiting(effects);
+        self.complete_deferred(effects);
     }
 
     fn commit(
@@ -64,18 +62,18 @@ impl Driver {
         let before = Arc::clone(&self.committed);
         let mut touched = ChangedKeys::default();
         let mut after = before.as_ref().clone();
-        let application = after.apply_tracked(&batch, term, &mut touched)?;
+        let replay_outcome = after.apply_tracked(&batch, term, &mut touched)?;
         let delta = Delta::from_changed_keys(&touched, &before, &after);
-        if application == ReplayOutcome::Applied {
+        if replay_outcome == ReplayOutcome::Applied {
             let changed = partitions_changed(&before, &batch.records);
-            self.retries
-                .applied(&batch.provenance.request_id, &before, &delta, changed);
+            self.retry_cache
+                .record(&batch.provenance.request_id, &before, &delta, changed);
             self.committed = Arc::new(after);
         }
         Ok(PublishedBatch {
             bytes: bytes.clone(),
             batch: Arc::new(batch),
-            application,
+            outcome: replay_outcome,
             delta: Arc::new(delta),
         })
     }
@@ -83,8 +81,14 @@ impl Driver {
     /// Finds the proposal that this entry is. One that is not the oldest without an outcome, one that was skipped, and
     /// a batch that this node did not propose in its own term all say the same: `decided` is not what the log will
     /// agree on.
-    fn outcome(&mut self, term: Term, bytes: &Bytes, application: ReplayOutcome, effects: &mut Vec<Effect>) {
-        if !self.role.leads(term) {
+    fn resolve_proposal(
+        &mut self,
+        term: Term,
+        bytes: &Bytes,
+        replay_outcome: ReplayOutcome,
+        effects: &mut Vec<Effect>,
+    ) {
+        if !self.role.is_leader_in(term) {
             // Nothing is on its way here that `decided` would have to remember.
             if self.pending.is_empty() {
                 self.decided = self.committed.as_ref().clone();
@@ -92,21 +96,26 @@ impl Driver {
             return;
         }
         let by_index = mutants::is_selected(Mutant::ParkedReplyReleasedByIndex);
-        let is_told = |proposal: &Proposal| by_index || proposal.bytes == *bytes;
-        let at = self.pending.iter().position(is_told);
-        if at != Some(0) || application != ReplayOutcome::Applied {
-            self.role.settle_first();
-            self.abandon_waiting_past(MetadataOffset(0), effects);
+        let is_match = |proposal: &Proposal| by_index || proposal.bytes == *bytes;
+        let index = self.pending.iter().position(is_match);
+        if index != Some(0) || replay_outcome != ReplayOutcome::Applied {
+            self.role.start_draining();
+            self.fail_deferred_past(MetadataOffset(0), effects);
         }
-        let Some(proposal) = at.and_then(|at| self.pending.remove(at)) else {
+        let Some(proposal) = index.and_then(|index| self.pending.remove(index)) else {
             return;
         };
-        self.share_structure();
-        if application == ReplayOutcome::Applied {
-            effects.extend(proposal.unclean.into_iter().map(Effect::ElectedUncleanly));
+        self.share_committed_image();
+        if replay_outcome == ReplayOutcome::Applied {
+            effects.extend(
+                proposal
+                    .unclean_elections
+                    .into_iter()
+                    .map(Effect::UncleanElectionCommitted),
+            );
         }
-        if let Some((id, reply)) = proposal.answer {
-            let result = match application {
+        if let Some((id, reply)) = proposal.reply {
+            let result = match replay_outcome {
                 ReplayOutcome::Applied => Ok(reply),
                 ReplayOutcome::Skipped(_) if by_index => Ok(reply),
                 ReplayOutcome::Skipped(_) => Err(Refusal::NotActive),
@@ -120,22 +129,27 @@ impl Driver {
     }
 
     /// The quorum did not take a proposal. Those after it were decided on it and will be skipped.
-    pub(super) fn refused(&mut self, term: Term, base_offset: MetadataOffset, effects: &mut Vec<Effect>) {
-        if !self.role.leads(term) {
+    pub(super) fn on_proposal_rejected(
+        &mut self,
+        term: Term,
+        base_offset: MetadataOffset,
+        effects: &mut Vec<Effect>,
+    ) {
+        if !self.role.is_leader_in(term) {
             // Nothing is on its way here that `decided` would have to remember.
             if self.pending.is_empty() {
                 self.decided = self.committed.as_ref().clone();
             }
             return;
         }
-        let at = self
+        let index = self
             .pending
             .iter()
             .position(|proposal| proposal.base_offset == base_offset);
-        let Some(proposal) = at.and_then(|at| self.pending.remove(at)) else {
+        let Some(proposal) = index.and_then(|index| self.pending.remove(index)) else {
             return;
         };
-        self.role.settle_first();
+        self.role.start_draining();
         if mutants::is_selected(Mutant::RefusedBatchProposedAgain) {
             effects.push(Effect::Propose {
                 term,
@@ -145,25 +159,28 @@ impl Driver {
             self.pending.push_back(proposal);
             return;
         }
-        if let Some((id, _)) = proposal.answer {
+        if let Some((id, _)) = proposal.reply {
             effects.push(self.reply(id, Err(Refusal::NotActive)));
         }
-        self.abandon_waiting_past(base_offset, effects);
+        self.fail_deferred_past(base_offset, effects);
     }
 
     /// What these have read includes a batch that never came to be.
-    fn abandon_waiting_past(&mut self, base_offset: MetadataOffset, effects: &mut Vec<Effect>) {
-        let unfounded = self
-            .waiting
+    fn fail_deferred_past(&mut self, base_offset: MetadataOffset, effects: &mut Vec<Effect>) {
+        let first_invalid = self
+            .deferred_replies
             .iter()
-            .position(|waiting| waiting.until > base_offset);
-        for waiting in self.waiting.split_off(unfounded.unwrap_or(self.waiting.len())) {
-            effects.push(self.reply(waiting.id, Err(Refusal::NotActive)));
+            .position(|deferred| deferred.until > base_offset);
+        for deferred in self
+            .deferred_replies
+            .split_off(first_invalid.unwrap_or(self.deferred_replies.len()))
+        {
+            effects.push(self.reply(deferred.id, Err(Refusal::NotActive)));
         }
     }
 
     /// Both images say the same once nothing is on its way: they become one, so that what changed is held once.
-    fn share_structure(&mut self) {
+    fn share_committed_image(&mut self) {
         if self.pending.is_empty() && self.role.stage() == Some(Stage::Active) {
             assert!(
                 self.decided.next_offset <= self.committed.next_offset,
@@ -173,25 +190,30 @@ impl Driver {
         }
     }
 
-    fn answer_waiting(&mut self, effects: &mut Vec<Effect>) {
+    fn complete_deferred(&mut self, effects: &mut Vec<Effect>) {
         let committed_end = self.committed.next_offset;
         while self
-            .waiting
+            .deferred_replies
             .front()
-            .is_some_and(|waiting| waiting.until <= committed_end)
+            .is_some_and(|deferred| deferred.until <= committed_end)
         {
-            let Some(Waiting { id, result, .. }) = self.waiting.pop_front() else {
+            let Some(DeferredReply { id, result, .. }) = self.deferred_replies.pop_front() else {
                 break;
             };
             effects.push(self.reply(id, result));
         }
     }
 
-    pub(super) fn installed(&mut self, position: LogPosition, image: Image, effects: &mut Vec<Effect>) {
+    pub(super) fn on_snapshot_installed(
+        &mut self,
+        position: LogPosition,
+        image: Image,
+        effects: &mut Vec<Effect>,
+    ) {
         // A leader is never sent a snapshot: it holds everything that was ever agreed on.
-        self.lost(effects);
+        self.on_leadership_lost(effects);
         self.quarantine = None;
-        self.retries.forget();
+        self.retry_cache.clear();
         self.position = position;
         self.decided = image.clone();
         self.committed = Arc::new(image);
@@ -203,7 +225,7 @@ impl Driver {
     }
 
     fn enter_quarantine(&mut self, quarantine: Quarantine, effects: &mut Vec<Effect>) {
-        self.lost(effects);
+        self.on_leadership_lost(effects);
         self.quarantine = Some(quarantine.to_string());
         effects.push(Effect::Quarantined(quarantine));
     }

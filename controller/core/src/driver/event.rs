@@ -10,8 +10,8 @@ use metadata::delta::Delta;
 use metadata::image::Image;
 use metadata::replay::{ReplayError, ReplayOutcome};
 
-use crate::command::{Command, Reply, Survey};
-use crate::liveness::{Lapse, StreamEnd, StreamId};
+use crate::command::{Command, Reply, UncleanElection};
+use crate::liveness::{ExpiredSession, StreamEnd, StreamId};
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 
@@ -32,7 +32,7 @@ pub struct LogPosition(pub u64);
 pub enum Event {
     /// This node leads `term`. Its log reached up to `log_end` when it took the leadership, the blank entry of the
     /// term included if it was there already.
-    Led {
+    BecameLeader {
         /// The term.
         term: Term,
         /// The last position in the log then.
@@ -46,7 +46,7 @@ pub enum Event {
         at: Moment,
     },
     /// This node leads no more. Also sent when another term begins.
-    Lost,
+    LeadershipLost,
     /// An entry of the log was committed. Every entry is told, in order, on every node.
     Applied {
         /// Its position.
@@ -57,14 +57,14 @@ pub enum Event {
         entry: Entry,
     },
     /// A snapshot took the place of everything below `position`.
-    Installed {
+    SnapshotInstalled {
         /// The last position that it contains.
         position: LogPosition,
         /// The image in it.
         image: Box<Image>,
     },
     /// The quorum did not take a proposal, and never will.
-    Refused {
+    ProposalRejected {
         /// The term it was bound to.
         term: Term,
         /// Where its batch begins.
@@ -112,7 +112,7 @@ pub enum Entry {
 #[derive(Clone, Debug)]
 pub enum Effect {
     /// Append this batch to the log, only as leader of `term`. Whatever becomes of it must come back exactly once: as
-    /// [`Event::Applied`], or as [`Event::Refused`] when it certainly never will, or with [`Event::Lost`].
+    /// [`Event::Applied`], or as [`Event::ProposalRejected`] when it certainly never will, or with [`Event::LeadershipLost`].
     Propose {
         /// The term to be bound to.
         term: Term,
@@ -138,14 +138,14 @@ pub enum Effect {
         term: Term,
     },
     /// This node is not active any more: end session streams with the word where to go.
-    Deposed {
+    Deactivated {
         /// The term that it was active in.
         term: Term,
     },
     /// A broker was fenced because it is not heard any more; for the log.
-    Silent(Lapse),
+    BrokerFenced(ExpiredSession),
     /// An unclean election was committed: count and log what it gave up.
-    ElectedUncleanly(Survey),
+    UncleanElectionCommitted(UncleanElection),
     /// A decision failed and its command was refused: count it and log it, it is a defect.
     DecisionFailed {
         /// What was asked.
@@ -176,7 +176,7 @@ pub struct PublishedBatch {
     /// What they say.
     pub batch: Arc<MetadataBatch>,
     /// Applied or, on every node alike, skipped.
-    pub application: ReplayOutcome,
+    pub outcome: ReplayOutcome,
     /// What it changed; empty when it was skipped.
     pub delta: Arc<Delta>,
 }

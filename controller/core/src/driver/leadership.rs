@@ -6,22 +6,28 @@ use ids::{Moment, Term};
 use super::event::{Effect, LogPosition};
 use super::role::{Role, Stage};
 use super::{Driver, Proposal};
-use crate::liveness::Liveness;
-use crate::mutations::Debts;
+use crate::liveness::BrokerLiveness;
+use crate::mutations::MutationAccounts;
 use crate::refusal::Refusal;
 use crate::time::Now;
 
 impl Driver {
-    pub(super) fn led(&mut self, now: Moment, term: Term, log_end: LogPosition, effects: &mut Vec<Effect>) {
-        if self.role.leads(term) {
+    pub(super) fn on_became_leader(
+        &mut self,
+        now: Moment,
+        term: Term,
+        log_end: LogPosition,
+        effects: &mut Vec<Effect>,
+    ) {
+        if self.role.is_leader_in(term) {
             return;
         }
-        self.lost(effects);
-        self.role = Role::leading(term, log_end, self.applied_term == Some(term), now);
+        self.on_leadership_lost(effects);
+        self.role = Role::new_leader(term, log_end, self.applied_term == Some(term), now);
     }
 
     /// Leads no more: what was proposed may still come to be, so whoever waits must ask elsewhere (R0.6).
-    pub(super) fn lost(&mut self, effects: &mut Vec<Effect>) {
+    pub(super) fn on_leadership_lost(&mut self, effects: &mut Vec<Effect>) {
         self.step_down(effects);
         self.pending.clear();
         self.decided = self.committed.as_ref().clone();
@@ -30,35 +36,35 @@ impl Driver {
 
     /// Sessions end and nothing is answered any more; proposals still await their outcome.
     fn step_down(&mut self, effects: &mut Vec<Effect>) {
-        let answers = self
+        let replies = self
             .pending
             .iter_mut()
-            .filter_map(|proposal: &mut Proposal| proposal.answer.take());
-        let mut unanswered: Vec<_> = answers.map(|(id, _)| id).collect();
-        unanswered.extend(self.waiting.drain(..).map(|waiting| waiting.id));
-        unanswered.extend(self.held.drain(..).map(|asked| asked.id));
-        unanswered.extend(self.awaiting_logs.drain(..).map(|asked| asked.id));
-        self.inquiries = Default::default();
-        for id in unanswered {
+            .filter_map(|proposal: &mut Proposal| proposal.reply.take());
+        let mut pending_ids: Vec<_> = replies.map(|(id, _)| id).collect();
+        pending_ids.extend(self.deferred_replies.drain(..).map(|deferred| deferred.id));
+        pending_ids.extend(self.queued.drain(..).map(|request| request.id));
+        pending_ids.extend(self.awaiting_log_reports.drain(..).map(|request| request.id));
+        self.pending_elections = Default::default();
+        for id in pending_ids {
             effects.push(self.reply(id, Err(Refusal::NotActive)));
         }
-        self.liveness = Liveness::default();
-        if let Some(term) = self.role.active_in() {
-            effects.push(Effect::Deposed { term });
+        self.liveness = BrokerLiveness::default();
+        if let Some(term) = self.role.active_term() {
+            effects.push(Effect::Deactivated { term });
         }
     }
 
     /// A lease that is lapsed for longer than an election takes: another controller may be active by now.
-    pub(super) fn demote_when_lapsed(&mut self, now: Moment, effects: &mut Vec<Effect>) {
-        let patience = self.settings.quorum_lease + self.settings.demotion_after;
-        if self.role.is_out_of_touch(now, patience) {
+    pub(super) fn demote_if_lease_expired(&mut self, now: Moment, effects: &mut Vec<Effect>) {
+        let timeout = self.settings.quorum_lease + self.settings.demotion_timeout;
+        if self.role.has_lost_quorum(now, timeout) {
             self.step_down(effects);
-            self.role.lapse();
+            self.role.expire_lease();
         }
     }
 
     /// Becomes active when everything is there that it takes.
-    pub(super) fn activate(&mut self, now: Now, effects: &mut Vec<Effect>) {
+    pub(super) fn maybe_activate(&mut self, now: Now, effects: &mut Vec<Effect>) {
         if !self.pending.is_empty() {
             return;
         }
@@ -67,23 +73,23 @@ impl Driver {
             return;
         };
         self.decided = self.committed.as_ref().clone();
-        self.liveness = Liveness::fresh(&self.committed, now.at);
-        self.debts = Debts::default();
-        self.inquiries.is_stale = true;
+        self.liveness = BrokerLiveness::on_activation(&self.committed, now.at);
+        self.mutation_accounts = MutationAccounts::default();
+        self.pending_elections.is_stale = true;
         self.last_proposal = now.at;
-        self.last_rebalance = now.at;
+        self.last_preferred_election = now.at;
         effects.push(Effect::Activated { term });
     }
 
     /// Once every proposal has its outcome, the committed state is the only one, and decisions go on from there.
-    pub(super) fn settle(&mut self, now: Moment) {
-        if !self.pending.is_empty() || self.role.stage() != Some(Stage::Settling) {
+    pub(super) fn maybe_finish_draining(&mut self, now: Moment) {
+        if !self.pending.is_empty() || self.role.stage() != Some(Stage::Draining) {
             return;
         }
-        self.role.settled();
-        self.inquiries.is_stale = true;
+        self.role.finish_draining();
+        self.pending_elections.is_stale = true;
         self.decided = self.committed.as_ref().clone();
-        self.liveness.forget_shutdowns_past(self.committed.next_offset);
+        self.liveness.clear_shutdowns_past(self.committed.next_offset);
         self.liveness.ensure_sessions(&self.decided, now);
     }
 }

@@ -31,21 +31,21 @@ use ids::{BrokerId, MetadataOffset, Moment, Term};
 use metadata::batch::Provenance;
 use metadata::image::Image;
 
-use crate::command::{Command, Reply, Survey};
-use crate::liveness::{Liveness, StreamId};
+use crate::command::{Command, Reply, UncleanElection};
+use crate::liveness::{BrokerLiveness, StreamId};
 use crate::mutants::{self, Mutant};
-use crate::mutations::Debts;
+use crate::mutations::MutationAccounts;
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::settings::Settings;
 use crate::time::Now;
 use event::{CommandId, Effect, Event, LogPosition, TICK_INTERVAL_MS};
-use inquiry::Inquiries;
-use retries::Retries;
+use inquiry::PendingElections;
+use retries::RetryCache;
 use role::{Role, Stage};
 
 /// Commands that wait while nothing can be decided; more are turned away.
-const HELD_MAX: usize = 4096;
+const QUEUED_MAX: usize = 4096;
 
 /// Proposals without an outcome; while there are so many, commands wait.
 const PENDING_MAX: usize = 1024;
@@ -54,10 +54,11 @@ const PENDING_MAX: usize = 1024;
 const LAG_MIN: Duration = Duration::from_millis(100);
 
 /// A proposal that waits longer keeps heartbeats from being answered, and so brokers from sending the next.
-const COMMIT_USUAL_MAX: Duration = Duration::from_millis(250);
+const COMMIT_LATENCY_THRESHOLD: Duration = Duration::from_millis(250);
 
 /// The rules of one controller, leading or not. Feed it with [`Driver::step`].
 #[derive(Debug)]
+#[doc(alias = "QuorumController")]
 pub struct Driver {
     settings: Settings,
     role: Role,
@@ -69,23 +70,23 @@ pub struct Driver {
     applied_term: Option<Term>,
     /// `committed` and everything proposed on top; equal to it on a follower.
     decided: Image,
-    liveness: Liveness,
+    liveness: BrokerLiveness,
     /// What clients owe for what they have changed.
-    debts: Debts,
+    mutation_accounts: MutationAccounts,
     /// Proposals without an outcome, in the order they were made.
     pending: VecDeque<Proposal>,
     /// Answers without records of their own, that wait for what they have read to be committed.
-    waiting: VecDeque<Waiting>,
+    deferred_replies: VecDeque<DeferredReply>,
     /// Commands that wait until something can be decided again.
-    held: VecDeque<Asked>,
+    queued: VecDeque<CommandRequest>,
     /// Requests that may come again.
-    retries: Retries,
-    inquiries: Inquiries,
+    retry_cache: RetryCache,
+    pending_elections: PendingElections,
     /// Commands that wait for an inquiry.
-    awaiting_logs: Vec<Asked>,
+    awaiting_log_reports: Vec<CommandRequest>,
     last_proposal: Moment,
     /// When leadership went back to preferred replicas last, or the wait for that began.
-    last_rebalance: Moment,
+    last_preferred_election: Moment,
     last_tick: Option<Moment>,
     /// Set once the log could not be replayed; nothing is applied or decided any more.
     quarantine: Option<String>,
@@ -94,20 +95,20 @@ pub struct Driver {
 /// A batch on its way into the log.
 #[derive(Debug)]
 struct Proposal {
-    at: Moment,
+    proposed_at: Moment,
     base_offset: MetadataOffset,
     end: MetadataOffset,
     bytes: Bytes,
-    answer: Option<(CommandId, Reply)>,
+    reply: Option<(CommandId, Reply)>,
     /// The request that it carries out.
-    request: Option<OnItsWay>,
+    request: Option<InFlightRequest>,
     /// Told when it is committed.
-    unclean: Vec<Survey>,
+    unclean_elections: Vec<UncleanElection>,
 }
 
 /// A request whose batch is on its way.
 #[derive(Clone, Debug)]
-struct OnItsWay {
+struct InFlightRequest {
     request_id: String,
     /// On which it was decided.
     before: Image,
@@ -116,7 +117,7 @@ struct OnItsWay {
 
 /// An answer that waits for `until` to be committed.
 #[derive(Debug)]
-struct Waiting {
+struct DeferredReply {
     until: MetadataOffset,
     id: CommandId,
     result: Result<Reply, Refusal>,
@@ -124,7 +125,7 @@ struct Waiting {
 
 /// A command with everything that came with it.
 #[derive(Debug)]
-struct Asked {
+struct CommandRequest {
     id: CommandId,
     arrived: Moment,
     stream: Option<StreamId>,
@@ -144,16 +145,16 @@ impl Driver {
             committed: Arc::new(image),
             position,
             applied_term: None,
-            liveness: Liveness::default(),
-            debts: Debts::default(),
+            liveness: BrokerLiveness::default(),
+            mutation_accounts: MutationAccounts::default(),
             pending: VecDeque::new(),
-            waiting: VecDeque::new(),
-            held: VecDeque::new(),
-            retries: Retries::default(),
-            inquiries: Inquiries::default(),
-            awaiting_logs: Vec::new(),
+            deferred_replies: VecDeque::new(),
+            queued: VecDeque::new(),
+            retry_cache: RetryCache::default(),
+            pending_elections: PendingElections::default(),
+            awaiting_log_reports: Vec::new(),
             last_proposal: Moment::default(),
-            last_rebalance: Moment::default(),
+            last_preferred_election: Moment::default(),
             last_tick: None,
             quarantine: None,
         }
@@ -164,16 +165,22 @@ impl Driver {
     pub fn step(&mut self, now: Now, event: Event) -> Vec<Effect> {
         let mut effects = Vec::new();
         match event {
-            Event::Led { term, log_end } => self.led(now.at, term, log_end, &mut effects),
-            Event::QuorumAcknowledged { term, at } => self.role.acknowledged(term, at),
-            Event::Lost => self.lost(&mut effects),
+            Event::BecameLeader { term, log_end } => {
+                self.on_became_leader(now.at, term, log_end, &mut effects)
+            }
+            Event::QuorumAcknowledged { term, at } => self.role.on_quorum_acknowledged(term, at),
+            Event::LeadershipLost => self.on_leadership_lost(&mut effects),
             Event::Applied {
                 position,
                 term,
                 entry,
-            } => self.applied(position, term, entry, &mut effects),
-            Event::Installed { position, image } => self.installed(position, *image, &mut effects),
-            Event::Refused { term, base_offset } => self.refused(term, base_offset, &mut effects),
+            } => self.on_applied(position, term, entry, &mut effects),
+            Event::SnapshotInstalled { position, image } => {
+                self.on_snapshot_installed(position, *image, &mut effects)
+            }
+            Event::ProposalRejected { term, base_offset } => {
+                self.on_proposal_rejected(term, base_offset, &mut effects)
+            }
             Event::Command {
                 id,
                 arrived,
@@ -181,9 +188,9 @@ impl Driver {
                 provenance,
                 requester,
                 command,
-            } => self.asked(
+            } => self.on_command(
                 now,
-                Asked {
+                CommandRequest {
                     id,
                     arrived,
                     stream,
@@ -208,20 +215,21 @@ impl Driver {
 
     /// The term in which this node is the active controller, if it is.
     #[must_use]
-    pub fn active_in(&self) -> Option<Term> {
-        self.role.active_in()
+    pub fn active_term(&self) -> Option<Term> {
+        self.role.active_term()
     }
 
     /// Who was heard when, as the active controller knows it.
     #[must_use]
-    pub fn liveness(&self) -> &Liveness {
+    pub fn liveness(&self) -> &BrokerLiveness {
         &self.liveness
     }
 
     /// Brokers in service against which something speaks, if not enough yet to fence them.
     #[must_use]
-    pub fn doubted(&self, now: Moment) -> Vec<BrokerId> {
-        self.liveness.doubted(&self.decided, &self.settings, now)
+    pub fn suspected_brokers(&self, now: Moment) -> Vec<BrokerId> {
+        self.liveness
+            .suspected_brokers(&self.decided, &self.settings, now)
     }
 
     /// Why nothing is applied any more, if so.
@@ -230,16 +238,16 @@ impl Driver {
         self.quarantine.as_deref()
     }
 
-    fn asked(&mut self, now: Now, asked: Asked, effects: &mut Vec<Effect>) {
-        if let Some(why) = &self.quarantine {
-            let refusal = Refusal::Unavailable(why.clone());
-            effects.push(self.reply(asked.id, Err(refusal)));
-        } else if self.can_decide(now) && self.held.is_empty() {
-            self.decide(now, asked, effects);
-        } else if self.role.may_decide_soon() && self.held.len() < HELD_MAX {
-            self.held.push_back(asked);
+    fn on_command(&mut self, now: Now, request: CommandRequest, effects: &mut Vec<Effect>) {
+        if let Some(reason) = &self.quarantine {
+            let refusal = Refusal::Unavailable(reason.clone());
+            effects.push(self.reply(request.id, Err(refusal)));
+        } else if self.can_decide(now) && self.queued.is_empty() {
+            self.decide(now, request, effects);
+        } else if self.role.may_decide_soon() && self.queued.len() < QUEUED_MAX {
+            self.queued.push_back(request);
         } else {
-            effects.push(self.reply(asked.id, Err(Refusal::NotActive)));
+            effects.push(self.reply(request.id, Err(Refusal::NotActive)));
         }
     }
 
@@ -260,57 +268,58 @@ impl Driver {
         if self.quarantine.is_some() {
             return;
         }
-        self.settle(now.at);
-        self.activate(now, effects);
+        self.maybe_finish_draining(now.at);
+        self.maybe_activate(now, effects);
         // Nothing can be decided before the first records, and they may be refused like any others.
         if self.can_decide(now) && self.decided.is_empty() {
             self.propose_bootstrap(now, effects);
         }
-        let is_begun = self.decided.security.is_bootstrapped || self.settings.initial_credentials.is_empty();
-        if self.can_decide(now) && !is_begun {
+        let is_initialized =
+            self.decided.security.is_bootstrapped || self.settings.initial_credentials.is_empty();
+        if self.can_decide(now) && !is_initialized {
             self.propose_initial_credentials(now, effects);
         }
         while self.can_decide(now) {
-            let Some(asked) = self.held.pop_front() else {
+            let Some(request) = self.queued.pop_front() else {
                 break;
             };
-            self.decide(now, asked, effects);
+            self.decide(now, request, effects);
         }
     }
 
     fn tick(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        self.notice_own_delay(now.at);
-        self.retries.tick(now.at);
-        self.demote_when_lapsed(now.at, effects);
+        self.account_for_own_delay(now.at);
+        self.retry_cache.tick(now.at);
+        self.demote_if_lease_expired(now.at, effects);
         if self.quarantine.is_some() || !self.role.can_decide(now.at, self.settings.quorum_lease) {
             return;
         }
-        self.fence_silent(now, effects);
-        self.elect_best_logs(now, effects);
-        self.rebalance(now, effects);
+        self.fence_expired_brokers(now, effects);
+        self.elect_unclean_leaders(now, effects);
+        self.elect_preferred_leaders(now, effects);
         let is_idle = |interval| now.at.since(self.last_proposal) >= interval;
         if self.role.stage() == Some(Stage::Active) && self.settings.idle_interval.is_some_and(is_idle) {
-            self.propose_idle(now, effects);
+            self.propose_no_op(now, effects);
         }
     }
 
     /// Time in which this controller did not listen, or did not answer, says nothing about brokers.
-    fn notice_own_delay(&mut self, now: Moment) {
-        let passed = self
+    fn account_for_own_delay(&mut self, now: Moment) {
+        let elapsed = self
             .last_tick
             .replace(now)
             .map_or(Duration::ZERO, |last| now.since(last));
         if mutants::is_selected(Mutant::IgnoresBusyController) {
             return;
         }
-        let lag = passed.saturating_sub(Duration::from_millis(TICK_INTERVAL_MS));
-        let is_overdue = |proposal: &Proposal| now.since(proposal.at) > COMMIT_USUAL_MAX;
+        let lag = elapsed.saturating_sub(Duration::from_millis(TICK_INTERVAL_MS));
+        let is_overdue = |proposal: &Proposal| now.since(proposal.proposed_at) > COMMIT_LATENCY_THRESHOLD;
         if lag >= LAG_MIN {
             self.liveness.driver_lagged(lag, now);
         } else if self.pending.front().is_some_and(is_overdue)
             || !self.role.can_decide(now, self.settings.quorum_lease)
         {
-            self.liveness.answers_were_held(passed);
+            self.liveness.excuse_delay(elapsed);
         }
     }
 }

@@ -10,104 +10,104 @@ use metadata::record::Record;
 
 use super::event::{CommandId, Effect};
 use super::inquiry::must_wait;
-use super::retries::stands_or_falls_together;
-use super::{Asked, Driver, HELD_MAX, OnItsWay, Proposal, Waiting};
-use crate::command::{Command, Reply, Survey};
+use super::retries::is_atomic;
+use super::{CommandRequest, DeferredReply, Driver, InFlightRequest, Proposal, QUEUED_MAX};
+use crate::command::{Command, Reply, UncleanElection};
 use crate::decide::decide;
-use crate::decision::{Decision, Unity, View};
+use crate::decision::{Atomicity, Decision, DecisionContext};
 use crate::leaders::best_log;
-use crate::mutations::Allowance;
+use crate::mutations::MutationQuota;
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::time::Now;
 
 /// So many unclean elections are told beside a batch.
-const TOLD_MAX: usize = 3;
+const REPORTED_ELECTIONS_MAX: usize = 3;
 
 impl Driver {
     /// Decides a command and proposes what comes of it.
-    pub(super) fn decide(&mut self, now: Now, asked: Asked, effects: &mut Vec<Effect>) {
-        self.observe(&asked);
-        if self.answer_again(now, &asked, effects) {
+    pub(super) fn decide(&mut self, now: Now, request: CommandRequest, effects: &mut Vec<Effect>) {
+        self.observe_heartbeat(&request);
+        if self.reply_to_retry(now, &request, effects) {
             return;
         }
-        if self.awaiting_logs.len() < HELD_MAX
+        if self.awaiting_log_reports.len() < QUEUED_MAX
             && must_wait(
-                &asked.command,
-                now.at.since(asked.arrived),
+                &request.command,
+                now.at.since(request.arrived),
                 &self.decided,
-                &self.liveness.logs,
+                &self.liveness.log_reports,
             )
         {
-            return self.awaiting_logs.push(asked);
+            return self.awaiting_log_reports.push(request);
         }
         let provenance = Provenance {
             wall_time_ms: now.wall_time_ms,
-            ..asked.provenance.clone()
+            ..request.provenance.clone()
         };
-        let allowance = self.allowance(now, asked.requester.as_ref());
+        let quota = self.mutation_quota(now, request.requester.as_ref());
         let decided = self.decide_safely(
             &self.decided,
             now,
-            asked.requester.as_ref(),
-            allowance,
-            &asked.command,
+            request.requester.as_ref(),
+            quota,
+            &request.command,
         );
         let result = match decided {
             Ok(result) => result,
-            Err(message) => Err(self.decision_failed(&asked.command, message, effects)),
+            Err(message) => Err(self.decision_failed(&request.command, message, effects)),
         };
         match result {
             Ok(decision) => {
-                let answer = Some(asked.id);
-                if let Err(refusal) = self.propose(now, &decision, &provenance, answer, effects) {
+                let reply_to = Some(request.id);
+                if let Err(refusal) = self.propose(now, &decision, &provenance, reply_to, effects) {
                     let refusal = match refusal {
                         Refusal::DecisionFailed(message) => {
-                            self.decision_failed(&asked.command, message, effects)
+                            self.decision_failed(&request.command, message, effects)
                         }
                         other => other,
                     };
-                    self.answer_when_certain(asked.id, Err(refusal), effects);
+                    self.reply_when_committed(request.id, Err(refusal), effects);
                 } else {
-                    self.associate(&asked, &decision);
-                    self.charge(now, asked.requester.as_ref(), &decision);
+                    self.bind_stream(&request, &decision);
+                    self.charge_mutations(now, request.requester.as_ref(), &decision);
                 }
             }
-            Err(refusal) => self.answer_when_certain(asked.id, Err(refusal), effects),
+            Err(refusal) => self.reply_when_committed(request.id, Err(refusal), effects),
         }
     }
 
     /// Answers a request that is in the log, or on its way there, as it was answered the first time; false for any other.
-    fn answer_again(&mut self, now: Now, asked: &Asked, effects: &mut Vec<Effect>) -> bool {
-        let name = asked.provenance.request_id.as_str();
-        if name.is_empty() || !stands_or_falls_together(&asked.command) {
+    fn reply_to_retry(&mut self, now: Now, requested: &CommandRequest, effects: &mut Vec<Effect>) -> bool {
+        let name = requested.provenance.request_id.as_str();
+        if name.is_empty() || !is_atomic(&requested.command) {
             return false;
         }
-        let on_its_way = self
+        let in_flight = self
             .pending
             .iter()
             .filter_map(|proposal| proposal.request.as_ref());
-        let mut on_its_way = on_its_way
+        let mut in_flight = in_flight
             .filter(|request| request.request_id == name)
             .map(|request| (&request.before, request.partitions_changed));
-        let done = self.retries.before(name);
+        let done = self.retry_cache.lookup(name);
         let done = done.map(|(before, changed)| (before.as_ref(), changed));
-        let Some((before, changed)) = done.or_else(|| on_its_way.next()) else {
+        let Some((before, changed)) = done.or_else(|| in_flight.next()) else {
             return false;
         };
-        let requester = asked.requester.as_ref();
-        let allowance = self.allowance(now, requester).again(changed);
-        let result = match self.decide_safely(before, now, requester, allowance, &asked.command) {
+        let requester = requested.requester.as_ref();
+        let quota = self.mutation_quota(now, requester).for_retry(changed);
+        let result = match self.decide_safely(before, now, requester, quota, &requested.command) {
             Ok(result) => result.map(|decision| decision.reply),
-            Err(message) => Err(self.decision_failed(&asked.command, message, effects)),
+            Err(message) => Err(self.decision_failed(&requested.command, message, effects)),
         };
-        self.answer_when_certain(asked.id, result, effects);
+        self.reply_when_committed(requested.id, result, effects);
         true
     }
 
     /// Life signs count on arrival, whatever is decided about them (R1.20).
-    fn observe(&mut self, asked: &Asked) {
-        let Command::Heartbeat(heartbeat) = asked.command.as_ref() else {
+    fn observe_heartbeat(&mut self, request: &CommandRequest) {
+        let Command::Heartbeat(heartbeat) = request.command.as_ref() else {
             return;
         };
         let registration = self.decided.brokers.get(&heartbeat.broker);
@@ -116,36 +116,39 @@ impl Driver {
         }
         let (broker, epoch) = (heartbeat.broker, heartbeat.epoch);
         self.liveness
-            .observe(broker, epoch, heartbeat.applied_end, asked.arrived);
-        self.liveness.note_news(heartbeat);
-        self.liveness.logs.note(broker, epoch, &heartbeat.logs);
-        if let Some(stream) = asked.stream {
-            self.liveness.heard_on(stream, broker, epoch, asked.arrived);
+            .record_heartbeat(broker, epoch, heartbeat.applied_end, request.arrived);
+        self.liveness.record_reports(heartbeat);
+        self.liveness
+            .log_reports
+            .record(broker, epoch, &heartbeat.log_reports);
+        if let Some(stream) = request.stream {
+            self.liveness.bind_stream(stream, broker, epoch, request.arrived);
         }
     }
 
     /// A stream on which a broker registered is that broker's from then on.
-    fn associate(&mut self, asked: &Asked, decision: &Decision) {
-        let Command::RegisterBroker(command) = asked.command.as_ref() else {
+    fn bind_stream(&mut self, request: &CommandRequest, decision: &Decision) {
+        let Command::RegisterBroker(command) = request.command.as_ref() else {
             return;
         };
-        if let (Some(stream), Reply::Registered { epoch }) = (asked.stream, &decision.reply) {
+        if let (Some(stream), Reply::Registered { epoch }) = (request.stream, &decision.reply) {
             self.liveness
-                .heard_on(stream, command.broker, *epoch, asked.arrived);
+                .bind_stream(stream, command.broker, *epoch, request.arrived);
         }
     }
 
     /// What whoever asks may still change.
-    fn allowance(&self, now: Now, requester: Option<&Requester>) -> Allowance {
+    fn mutation_quota(&self, now: Now, requester: Option<&Requester>) -> MutationQuota {
         let quotas = &self.decided.security.quotas;
         let window = self.settings.mutation_window;
-        self.debts.allowance(quotas, requester, window, now.at)
+        self.mutation_accounts
+            .quota_for(quotas, requester, window, now.at)
     }
 
-    fn charge(&mut self, now: Now, requester: Option<&Requester>, decision: &Decision) {
+    fn charge_mutations(&mut self, now: Now, requester: Option<&Requester>, decision: &Decision) {
         let quotas = &self.decided.security.quotas;
         if let Some(requester) = requester {
-            self.debts
+            self.mutation_accounts
                 .charge(quotas, requester, decision.partitions_changed, now.at);
         }
     }
@@ -157,17 +160,17 @@ impl Driver {
         image: &Image,
         now: Now,
         requester: Option<&Requester>,
-        allowance: Allowance,
+        quota: MutationQuota,
         command: &Command,
     ) -> Result<Result<Decision, Refusal>, String> {
-        let view = View {
+        let context = DecisionContext {
             image,
             settings: &self.settings,
             now: now.at,
             requester,
-            allowance,
+            mutation_quota: quota,
         };
-        caught(|| decide(&view, &self.liveness, command))
+        catch_panic(|| decide(&context, &self.liveness, command))
     }
 
     pub(super) fn decision_failed(
@@ -184,7 +187,7 @@ impl Driver {
     }
 
     /// An answer that wrote nothing may have read what is not committed yet: it waits for that (R0.2).
-    fn answer_when_certain(
+    fn reply_when_committed(
         &mut self,
         id: CommandId,
         result: Result<Reply, Refusal>,
@@ -194,7 +197,8 @@ impl Driver {
             effects.push(self.reply(id, result));
         } else {
             let until = self.decided.next_offset;
-            self.waiting.push_back(Waiting { until, id, result });
+            self.deferred_replies
+                .push_back(DeferredReply { until, id, result });
         }
     }
 
@@ -204,13 +208,14 @@ impl Driver {
         now: Now,
         decision: &Decision,
         provenance: &Provenance,
-        answer: Option<CommandId>,
+        reply_to: Option<CommandId>,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
-        let Some(term) = self.role.active_in() else {
+        let Some(term) = self.role.active_term() else {
             return Err(Refusal::NotActive);
         };
-        let mut unclean = best_log::unclean_among(&self.decided, &self.liveness.logs, &decision.records);
+        let mut unclean =
+            best_log::unclean_elections_in(&self.decided, &self.liveness.log_reports, &decision.records);
         let template = MetadataBatch {
             decided_in_term: term,
             base_offset: self.decided.next_offset,
@@ -218,23 +223,23 @@ impl Driver {
             records: Vec::new(),
         };
         let mut after = self.decided.clone();
-        let batches = batches(&template, decision, &mut after)?;
+        let batches = build_batches(&template, decision, &mut after)?;
         let before = std::mem::replace(&mut self.decided, after);
         let request_id = &provenance.request_id;
-        let request = (!request_id.is_empty()).then(|| OnItsWay {
+        let request = (!request_id.is_empty()).then(|| InFlightRequest {
             request_id: request_id.clone(),
             before,
             partitions_changed: decision.partitions_changed,
         });
-        self.note(now, decision);
+        self.update_soft_state(now, decision);
         if batches.is_empty() {
-            if let Some(id) = answer {
-                self.answer_when_certain(id, Ok(decision.reply.clone()), effects);
+            if let Some(id) = reply_to {
+                self.reply_when_committed(id, Ok(decision.reply.clone()), effects);
             }
             return Ok(());
         }
         let last = batches.len() - 1;
-        for (at, (batch, bytes)) in batches.into_iter().enumerate() {
+        for (index, (batch, bytes)) in batches.into_iter().enumerate() {
             let base_offset = batch.base_offset;
             effects.push(Effect::Propose {
                 term,
@@ -242,15 +247,15 @@ impl Driver {
                 batch: bytes.clone(),
             });
             self.pending.push_back(Proposal {
-                at: now.at,
+                proposed_at: now.at,
                 base_offset,
                 end: batch.end_offset(),
                 bytes,
-                answer: answer
-                    .filter(|_| at == last)
+                reply: reply_to
+                    .filter(|_| index == last)
                     .map(|id| (id, decision.reply.clone())),
                 request: request.clone(),
-                unclean: if at == last {
+                unclean_elections: if index == last {
                     std::mem::take(&mut unclean)
                 } else {
                     Vec::new()
@@ -262,7 +267,7 @@ impl Driver {
     }
 
     /// What a decision means for soft state.
-    fn note(&mut self, now: Now, decision: &Decision) {
+    fn update_soft_state(&mut self, now: Now, decision: &Decision) {
         if let Some((broker, epoch)) = decision.shutting_down {
             self.liveness
                 .enter_shutdown(broker, epoch, self.decided.next_offset);
@@ -271,14 +276,16 @@ impl Driver {
             match record {
                 // A process that is fenced or replaced holds its id no longer; a live one is heard again.
                 Record::BrokerRegistrationChanged(change) if change.fenced == Some(true) => {
-                    self.liveness.end(change.broker);
+                    self.liveness.remove_session(change.broker);
                 }
-                Record::BrokerUnregistered { broker, .. } => self.liveness.end(*broker),
-                Record::BrokerRegistered(it) if it.registered_at.is_none() => self.liveness.end(it.broker),
+                Record::BrokerUnregistered { broker, .. } => self.liveness.remove_session(*broker),
+                Record::BrokerRegistered(it) if it.registered_at.is_none() => {
+                    self.liveness.remove_session(it.broker)
+                }
                 _ => {}
             }
         }
-        self.inquiries.is_stale |= decision.records.iter().any(|record| *record != Record::NoOp);
+        self.pending_elections.is_stale |= decision.records.iter().any(|record| *record != Record::NoOp);
         if !decision.records.is_empty() {
             self.liveness.ensure_sessions(&self.decided, now.at);
         }
@@ -286,10 +293,18 @@ impl Driver {
 }
 
 /// Who asked, and all that is known of why.
-fn with_reasons(provenance: &Provenance, decision: &Decision, unclean: &[Survey]) -> Provenance {
+fn with_reasons(provenance: &Provenance, decision: &Decision, unclean: &[UncleanElection]) -> Provenance {
     let mut reasons = vec![provenance.reason.clone(), decision.reason.clone()];
-    reasons.extend(unclean.iter().take(TOLD_MAX).map(ToString::to_string));
-    reasons.extend((TOLD_MAX < unclean.len()).then(|| format!("and {} more", unclean.len() - TOLD_MAX)));
+    reasons.extend(
+        unclean
+            .iter()
+            .take(REPORTED_ELECTIONS_MAX)
+            .map(ToString::to_string),
+    );
+    reasons.extend(
+        (REPORTED_ELECTIONS_MAX < unclean.len())
+            .then(|| format!("and {} more", unclean.len() - REPORTED_ELECTIONS_MAX)),
+    );
     reasons.retain(|reason| !reason.is_empty());
     Provenance {
         reason: reasons.join("; "),
@@ -298,7 +313,7 @@ fn with_reasons(provenance: &Provenance, decision: &Decision, unclean: &[Survey]
 }
 
 /// What a computation gives, or the words that it panicked with.
-fn caught<T>(compute: impl FnOnce() -> T) -> Result<T, String> {
+fn catch_panic<T>(compute: impl FnOnce() -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(compute)).map_err(|panic| {
         let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
         text.or_else(|| panic.downcast_ref::<String>().cloned())
@@ -307,23 +322,23 @@ fn caught<T>(compute: impl FnOnce() -> T) -> Result<T, String> {
 }
 
 /// The batches of a decision, each replayed on `after` as it is made.
-fn batches(
+fn build_batches(
     template: &MetadataBatch,
     decision: &Decision,
     after: &mut Image,
 ) -> Result<Vec<(MetadataBatch, Bytes)>, Refusal> {
-    let mut made = Vec::new();
+    let mut created = Vec::new();
     let mut rest = decision.records.as_slice();
     while !rest.is_empty() {
-        let (batch, bytes) = next_batch(template, rest, after, decision.unity)?;
+        let (batch, bytes) = next_batch(template, rest, after, decision.atomicity)?;
         rest = &rest[batch.records.len()..];
         after.replay_all(&batch.records).map_err(|error| {
             // What does not replay here would stop every node: it must never come into the log.
             Refusal::DecisionFailed(error.to_string())
         })?;
-        made.push((batch, bytes));
+        created.push((batch, bytes));
     }
-    Ok(made)
+    Ok(created)
 }
 
 /// As many of the records as fit into one batch, which must be all of them when they stand or fall together.
@@ -331,11 +346,11 @@ fn next_batch(
     template: &MetadataBatch,
     records: &[Record],
     after: &Image,
-    unity: Unity,
+    atomicity: Atomicity,
 ) -> Result<(MetadataBatch, Bytes), Refusal> {
     let mut count = records.len();
     if count > BATCH_RECORDS_MAX {
-        within_one_batch(records, unity)?;
+        check_splittable(records, atomicity)?;
         count = BATCH_RECORDS_MAX;
     }
     loop {
@@ -351,16 +366,16 @@ fn next_batch(
         if count == 1 {
             return Err(too_large(records));
         }
-        within_one_batch(records, unity)?;
+        check_splittable(records, atomicity)?;
         count /= 2;
     }
 }
 
 /// What stands or falls together cannot be cut.
-fn within_one_batch(records: &[Record], unity: Unity) -> Result<(), Refusal> {
-    match unity {
-        Unity::Atomic => Err(too_large(records)),
-        Unity::Splittable => Ok(()),
+fn check_splittable(records: &[Record], atomicity: Atomicity) -> Result<(), Refusal> {
+    match atomicity {
+        Atomicity::Atomic => Err(too_large(records)),
+        Atomicity::Splittable => Ok(()),
     }
 }
 
@@ -377,9 +392,9 @@ mod tests {
 
     #[test]
     fn a_panic_is_caught_with_its_words() {
-        assert_eq!(caught(|| 1), Ok(1));
+        assert_eq!(catch_panic(|| 1), Ok(1));
         let numbers: [u8; 0] = [];
-        let failed: Result<u8, String> = caught(|| *numbers.first().expect("there is a number"));
+        let failed: Result<u8, String> = catch_panic(|| *numbers.first().expect("there is a number"));
         assert_eq!(failed, Err("there is a number".to_owned()));
     }
 }

@@ -21,91 +21,92 @@ use crate::command::{Command, ElectLeaders};
 use ids::Moment;
 
 /// Requests that are known again; clients retry within seconds.
-const KEPT_MAX: usize = 256;
+const ENTRIES_MAX: usize = 256;
 /// What may have changed, in partitions and the like, since the oldest that is known; each takes some 300 bytes. The
 /// newest is always known.
 const CHANGES_MAX: usize = 20_000;
 /// No request takes longer to come again.
-const KEPT_TIME: Duration = Duration::from_secs(180);
+const RETENTION: Duration = Duration::from_secs(180);
 
 /// What was there before each request that came into the log lately.
 #[derive(Debug, Default)]
-pub(super) struct Retries {
-    done: VecDeque<Done>,
+pub(super) struct RetryCache {
+    entries: VecDeque<CachedRequest>,
     /// Of all that are known, together.
     changes: usize,
 }
 
 #[derive(Debug)]
-struct Done {
+struct CachedRequest {
     request_id: String,
     before: Arc<Image>,
     /// How many partitions it created and deleted.
     partitions_changed: u32,
     changes: usize,
     /// When it was seen first by the clock.
-    since: Option<Moment>,
+    first_seen: Option<Moment>,
 }
 
-impl Retries {
+impl RetryCache {
     /// A batch of this request was applied to `before`, and changed this. Of several the first counts.
-    pub fn applied(&mut self, request_id: &str, before: &Arc<Image>, delta: &Delta, partitions_changed: u32) {
-        let changes = 1 + changes(before, delta);
+    pub fn record(&mut self, request_id: &str, before: &Arc<Image>, delta: &Delta, partitions_changed: u32) {
+        let changes = 1 + count_changes(before, delta);
         self.changes += changes;
-        if request_id.is_empty() || self.before(request_id).is_some() {
+        if request_id.is_empty() || self.lookup(request_id).is_some() {
             // It changed what those before it have to keep.
-            match self.done.back_mut() {
+            match self.entries.back_mut() {
                 Some(last) => last.changes += changes,
                 None => self.changes = 0,
             }
         } else {
-            self.done.push_back(Done {
+            self.entries.push_back(CachedRequest {
                 request_id: request_id.to_owned(),
                 before: Arc::clone(before),
                 partitions_changed,
                 changes,
-                since: None,
+                first_seen: None,
             });
         }
-        while KEPT_MAX < self.done.len() || (CHANGES_MAX < self.changes && 1 < self.done.len()) {
-            self.forget_oldest();
+        while ENTRIES_MAX < self.entries.len() || (CHANGES_MAX < self.changes && 1 < self.entries.len()) {
+            self.evict_oldest();
         }
     }
 
     /// Time has come this far.
     pub fn tick(&mut self, now: Moment) {
-        let unseen = self.done.iter_mut().rev();
+        let unseen = self.entries.iter_mut().rev();
         unseen
-            .take_while(|done| done.since.is_none())
-            .for_each(|done| done.since = Some(now));
-        let is_over = |done: &Done| done.since.is_some_and(|since| KEPT_TIME < now.since(since));
-        while self.done.front().is_some_and(is_over) {
-            self.forget_oldest();
+            .take_while(|done| done.first_seen.is_none())
+            .for_each(|done| done.first_seen = Some(now));
+        let is_expired =
+            |done: &CachedRequest| done.first_seen.is_some_and(|since| RETENTION < now.since(since));
+        while self.entries.front().is_some_and(is_expired) {
+            self.evict_oldest();
         }
     }
 
-    fn forget_oldest(&mut self) {
-        if let Some(oldest) = self.done.pop_front() {
+    fn evict_oldest(&mut self) {
+        if let Some(oldest) = self.entries.pop_front() {
             self.changes -= oldest.changes;
         }
     }
 
     /// The image on which this request was decided, and how many partitions it changed, if it came into the log lately.
-    pub fn before(&self, request_id: &str) -> Option<(&Arc<Image>, u32)> {
-        let mut newest_first = self.done.iter().rev();
+    pub fn lookup(&self, request_id: &str) -> Option<(&Arc<Image>, u32)> {
+        let mut newest_first = self.entries.iter().rev();
         newest_first
             .find(|done| done.request_id == request_id)
             .map(|done| (&done.before, done.partitions_changed))
     }
 
     /// What was known belongs to another log.
-    pub fn forget(&mut self) {
+    pub fn clear(&mut self) {
         *self = Self::default();
     }
 }
 
 /// How many parts of an image are held twice because of a change.
-fn changes(before: &Image, delta: &Delta) -> usize {
+fn count_changes(before: &Image, delta: &Delta) -> usize {
     let deleted = delta.topics_deleted.values();
     let deleted: usize = deleted.map(|topic| 1 + topic.partitions.len()).sum();
     let access = delta.security.as_ref();
@@ -120,7 +121,7 @@ fn changes(before: &Image, delta: &Delta) -> usize {
 
 /// Whether a command is in the log whole as soon as one of its batches is. One that may be cut short is decided again
 /// instead.
-pub(super) fn stands_or_falls_together(command: &Command) -> bool {
+pub(super) fn is_atomic(command: &Command) -> bool {
     !matches!(
         command,
         Command::ElectLeaders(ElectLeaders { partitions: None, .. })
@@ -153,20 +154,20 @@ mod tests {
         delta
     }
 
-    fn known(retries: &Retries, names: &[&str]) -> Vec<bool> {
-        names.iter().map(|name| retries.before(name).is_some()).collect()
+    fn known(retries: &RetryCache, names: &[&str]) -> Vec<bool> {
+        names.iter().map(|name| retries.lookup(name).is_some()).collect()
     }
 
     #[test]
     fn a_request_is_forgotten_when_much_has_changed_since_but_never_the_newest() {
-        let (mut retries, before) = (Retries::default(), Arc::new(Image::default()));
+        let (mut retries, before) = (RetryCache::default(), Arc::new(Image::default()));
         let (small, large) = (deletion(10), deletion(CHANGES_MAX as u128));
 
-        retries.applied("first", &before, &small, 0);
-        retries.applied("second", &before, &small, 0);
+        retries.record("first", &before, &small, 0);
+        retries.record("second", &before, &small, 0);
         assert_eq!(known(&retries, &["first", "second"]), [true, true]);
 
-        retries.applied("large", &before, &large, 0);
+        retries.record("large", &before, &large, 0);
         assert_eq!(
             known(&retries, &["first", "second", "large"]),
             [false, false, true]
@@ -175,7 +176,7 @@ mod tests {
 
     #[test]
     fn rules_count_as_much_as_partitions_do() {
-        let (mut retries, before) = (Retries::default(), Arc::new(Image::default()));
+        let (mut retries, before) = (RetryCache::default(), Arc::new(Image::default()));
         let mut after = Image::default();
         for n in 0..CHANGES_MAX {
             let acl = Acl {
@@ -189,23 +190,23 @@ mod tests {
             };
             after.security.acls.insert(acl);
         }
-        retries.applied("first", &before, &deletion(1), 0);
+        retries.record("first", &before, &deletion(1), 0);
 
-        retries.applied("rules", &before, &Delta::between(&before, &after), 0);
+        retries.record("rules", &before, &Delta::between(&before, &after), 0);
 
         assert_eq!(known(&retries, &["first", "rules"]), [false, true]);
     }
 
     #[test]
     fn a_request_is_forgotten_when_nobody_can_ask_for_it_any_more() {
-        let (mut retries, before) = (Retries::default(), Arc::new(Image::default()));
-        let at = |time: Duration| Moment::from_start(time);
-        retries.applied("old", &before, &deletion(1), 0);
-        retries.tick(at(Duration::from_secs(1)));
-        retries.applied("new", &before, &deletion(1), 0);
-        retries.tick(at(Duration::from_secs(100)));
+        let (mut retries, before) = (RetryCache::default(), Arc::new(Image::default()));
+        let index = |time: Duration| Moment::from_start(time);
+        retries.record("old", &before, &deletion(1), 0);
+        retries.tick(index(Duration::from_secs(1)));
+        retries.record("new", &before, &deletion(1), 0);
+        retries.tick(index(Duration::from_secs(100)));
 
-        retries.tick(at(Duration::from_secs(2) + KEPT_TIME));
+        retries.tick(index(Duration::from_secs(2) + RETENTION));
 
         assert_eq!(known(&retries, &["old", "new"]), [false, true]);
     }

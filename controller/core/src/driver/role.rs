@@ -41,15 +41,15 @@ pub(super) enum Stage {
     /// Not active yet.
     Waiting,
     /// Not active any more, or not soon: somebody else may be.
-    Lapsed,
+    LeaseExpired,
     Active,
     /// Active, but nothing is decided until every proposal has its outcome.
-    Settling,
+    Draining,
 }
 
 impl Role {
     /// The leadership of a term begins, with a log up to `log_end`.
-    pub(super) fn leading(term: Term, log_end: LogPosition, blank_applied: bool, since: Moment) -> Self {
+    pub(super) fn new_leader(term: Term, log_end: LogPosition, blank_applied: bool, since: Moment) -> Self {
         Self::Leader(Leadership {
             term,
             log_end,
@@ -60,7 +60,7 @@ impl Role {
         })
     }
 
-    pub(super) fn acknowledged(&mut self, term: Term, at: Moment) {
+    pub(super) fn on_quorum_acknowledged(&mut self, term: Term, at: Moment) {
         if let Self::Leader(leadership) = self
             && leadership.term == term
         {
@@ -68,13 +68,13 @@ impl Role {
         }
     }
 
-    pub(super) fn entry_applied(&mut self, term: Term) {
+    pub(super) fn on_entry_applied(&mut self, term: Term) {
         if let Self::Leader(leadership) = self {
             leadership.blank_applied |= leadership.term == term;
         }
     }
 
-    pub(super) fn leads(&self, term: Term) -> bool {
+    pub(super) fn is_leader_in(&self, term: Term) -> bool {
         matches!(self, Self::Leader(leadership) if leadership.term == term)
     }
 
@@ -85,7 +85,7 @@ impl Role {
         }
     }
 
-    pub(super) fn active_in(&self) -> Option<Term> {
+    pub(super) fn active_term(&self) -> Option<Term> {
         match self {
             Self::Leader(leadership) => leadership.stage.is_active().then_some(leadership.term),
             Self::Follower => None,
@@ -104,7 +104,7 @@ impl Role {
 
     /// Whether waiting is better than asking elsewhere.
     pub(super) fn may_decide_soon(&self) -> bool {
-        matches!(self, Self::Leader(leadership) if leadership.stage != Stage::Lapsed)
+        matches!(self, Self::Leader(leadership) if leadership.stage != Stage::LeaseExpired)
     }
 
     /// Becomes active if everything is applied that was in the log when the leadership was taken, and the lease is valid.
@@ -123,32 +123,32 @@ impl Role {
     }
 
     /// Whether a leader that could still decide has heard no quorum for longer than `patience`.
-    pub(super) fn is_out_of_touch(&self, now: Moment, patience: Duration) -> bool {
+    pub(super) fn has_lost_quorum(&self, now: Moment, timeout: Duration) -> bool {
         match self {
-            Self::Leader(leadership) if leadership.stage != Stage::Lapsed => {
-                now.since(leadership.acknowledged_at.unwrap_or(leadership.since)) > patience
+            Self::Leader(leadership) if leadership.stage != Stage::LeaseExpired => {
+                now.since(leadership.acknowledged_at.unwrap_or(leadership.since)) > timeout
             }
             _ => false,
         }
     }
 
     /// Somebody else may be active from now on.
-    pub(super) fn lapse(&mut self) {
+    pub(super) fn expire_lease(&mut self) {
         if let Self::Leader(leadership) = self {
-            leadership.stage = Stage::Lapsed;
+            leadership.stage = Stage::LeaseExpired;
         }
     }
 
-    pub(super) fn settle_first(&mut self) {
+    pub(super) fn start_draining(&mut self) {
         if let Self::Leader(leadership) = self
             && leadership.stage == Stage::Active
         {
-            leadership.stage = Stage::Settling;
+            leadership.stage = Stage::Draining;
         }
     }
 
     /// Every proposal has its outcome.
-    pub(super) fn settled(&mut self) {
+    pub(super) fn finish_draining(&mut self) {
         if let Self::Leader(leadership) = self {
             leadership.stage = Stage::Active;
         }
@@ -157,7 +157,7 @@ impl Role {
 
 impl Stage {
     fn is_active(self) -> bool {
-        matches!(self, Self::Active | Self::Settling)
+        matches!(self, Self::Active | Self::Draining)
     }
 }
 

@@ -18,12 +18,12 @@ fn settings() -> Settings {
         cluster_id: "stories".to_owned(),
         session_timeout: Duration::from_secs(9),
         disconnect_grace: Duration::from_secs(1),
-        witnessed_silence: None,
+        witness_silence_timeout: None,
         heartbeat_interval: Duration::from_secs(2),
         idle_interval: None,
         quorum_lease: Duration::from_millis(150),
-        demotion_after: Duration::from_millis(300),
-        rebalance_interval: None,
+        demotion_timeout: Duration::from_millis(300),
+        leader_imbalance_check_interval: None,
         topics: TopicDefaults {
             partitions: 1,
             replication_factor: 1,
@@ -49,7 +49,7 @@ fn the_first_records_are_proposed_again_when_they_are_refused() {
     let mut driver = Driver::new(settings(), Image::default(), LogPosition(0));
     let (now, term) = (Now::default(), Term(1));
     let events = [
-        Event::Led {
+        Event::BecameLeader {
             term,
             log_end: LogPosition(1),
         },
@@ -67,7 +67,7 @@ fn the_first_records_are_proposed_again_when_they_are_refused() {
     assert_eq!(proposals(&first), [MetadataOffset(0)]);
 
     let base_offset = MetadataOffset(0);
-    let again = driver.step(now, Event::Refused { term, base_offset });
+    let again = driver.step(now, Event::ProposalRejected { term, base_offset });
 
     assert_eq!(proposals(&again), [MetadataOffset(0)]);
 }

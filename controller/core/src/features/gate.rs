@@ -11,12 +11,12 @@ use crate::refusal::Refusal;
 ///
 /// # Errors
 /// The first that it has not.
-pub fn expect(image: &Image, needs: &[RequiredLevel]) -> Result<(), Refusal> {
-    match needs.iter().find(|need| !need.is_met(image)) {
+pub fn require_levels(image: &Image, required_levels: &[RequiredLevel]) -> Result<(), Refusal> {
+    match required_levels.iter().find(|required| !required.is_met(image)) {
         None => Ok(()),
-        Some(need) => Err(Refusal::LevelTooLow {
-            need: *need,
-            level: image.feature_level(need.feature),
+        Some(required) => Err(Refusal::LevelTooLow {
+            need: *required,
+            level: image.feature_level(required.feature),
         }),
     }
 }
@@ -24,12 +24,12 @@ pub fn expect(image: &Image, needs: &[RequiredLevel]) -> Result<(), Refusal> {
 /// Whether every node that a cluster admits can read these records.
 ///
 /// # Errors
-/// As [`expect`].
-pub fn admit(image: &Image, records: &[Record]) -> Result<(), Refusal> {
+/// As [`require_levels`].
+pub fn check_records(image: &Image, records: &[Record]) -> Result<(), Refusal> {
     if mutants::is_selected(Mutant::WrittenBelowItsLevel) {
         return Ok(());
     }
     records
         .iter()
-        .try_for_each(|record| expect(image, RequiredLevel::for_record(record)))
+        .try_for_each(|record| require_levels(image, RequiredLevel::for_record(record)))
 }

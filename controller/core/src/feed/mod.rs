@@ -16,17 +16,17 @@ use metadata::image::Image;
 
 /// How much a feed holds, and hands out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
+pub struct FeedLimits {
     /// Batches are held up to this size together, so that a follower that was away for a moment needs no snapshot. The
     /// newest one is always held.
     pub tail_bytes_max: usize,
     /// What one look hands out, so that a follower far behind does not hold everything at once; at least one batch.
-    pub look_bytes_max: usize,
+    pub read_bytes_max: usize,
 }
 
 /// What follows a position.
 #[derive(Clone, Debug)]
-pub enum Next<B> {
+pub enum FeedRead<B> {
     /// Nothing: it is the newest one, or newer than this node knows yet.
     Nothing,
     /// These batches, in order, and the position behind them.
@@ -34,11 +34,11 @@ pub enum Next<B> {
     /// The whole image: the batches behind the position are not held any more.
     Snapshot(Arc<Image>),
     /// The whole image: what the follower holds was never committed here.
-    OtherLineage(Arc<Image>),
+    Diverged(Arc<Image>),
 }
 
 #[derive(Debug)]
-struct Kept<B> {
+struct RetainedBatch<B> {
     end: SnapshotHeader,
     batch: B,
     size_bytes: usize,
@@ -50,19 +50,19 @@ pub struct Feed<B> {
     image: Arc<Image>,
     /// Where the first kept batch begins.
     start: SnapshotHeader,
-    kept: VecDeque<Kept<B>>,
+    retained: VecDeque<RetainedBatch<B>>,
     size_bytes: usize,
-    limits: Limits,
+    limits: FeedLimits,
 }
 
 impl<B: Clone> Feed<B> {
     /// Begins with the image of the newest snapshot, or an empty one.
     #[must_use]
-    pub fn new(image: Arc<Image>, limits: Limits) -> Self {
+    pub fn new(image: Arc<Image>, limits: FeedLimits) -> Self {
         Self {
             start: image.snapshot_header(),
             image,
-            kept: VecDeque::new(),
+            retained: VecDeque::new(),
             size_bytes: 0,
             limits,
         }
@@ -85,15 +85,15 @@ impl<B: Clone> Feed<B> {
             return self.replace(image);
         }
         self.size_bytes += size_bytes;
-        self.kept.push_back(Kept {
+        self.retained.push_back(RetainedBatch {
             end,
             batch,
             size_bytes,
         });
         self.image = image;
         while self.limits.tail_bytes_max < self.size_bytes
-            && 1 < self.kept.len()
-            && let Some(oldest) = self.kept.pop_front()
+            && 1 < self.retained.len()
+            && let Some(oldest) = self.retained.pop_front()
         {
             self.size_bytes -= oldest.size_bytes;
             self.start = oldest.end;
@@ -107,47 +107,47 @@ impl<B: Clone> Feed<B> {
 
     /// What follows a position.
     #[must_use]
-    pub fn after(&self, position: SnapshotHeader) -> Next<B> {
+    pub fn read_after(&self, position: SnapshotHeader) -> FeedRead<B> {
         if self.image.next_offset < position.next_offset {
-            return Next::Nothing;
+            return FeedRead::Nothing;
         }
         if position.next_offset < self.start.next_offset {
-            return Next::Snapshot(Arc::clone(&self.image));
+            return FeedRead::Snapshot(Arc::clone(&self.image));
         }
         let from = if position.next_offset == self.start.next_offset {
             (position == self.start).then_some(0)
         } else {
             let found = self
-                .kept
-                .binary_search_by_key(&position.next_offset, |kept| kept.end.next_offset);
+                .retained
+                .binary_search_by_key(&position.next_offset, |retained| retained.end.next_offset);
             found
                 .ok()
-                .filter(|at| self.kept[*at].end == position)
+                .filter(|at| self.retained[*at].end == position)
                 .map(|at| at + 1)
         };
         let Some(from) = from else {
-            return Next::OtherLineage(Arc::clone(&self.image));
+            return FeedRead::Diverged(Arc::clone(&self.image));
         };
         let (mut batches, mut end, mut size_bytes) = (Vec::new(), position, 0);
-        for kept in self.kept.iter().skip(from) {
-            size_bytes += kept.size_bytes;
-            if self.limits.look_bytes_max < size_bytes && !batches.is_empty() {
+        for retained in self.retained.iter().skip(from) {
+            size_bytes += retained.size_bytes;
+            if self.limits.read_bytes_max < size_bytes && !batches.is_empty() {
                 break;
             }
-            batches.push(kept.batch.clone());
-            end = kept.end;
+            batches.push(retained.batch.clone());
+            end = retained.end;
         }
         if batches.is_empty() {
-            Next::Nothing
+            FeedRead::Nothing
         } else {
-            Next::Batches(batches, end)
+            FeedRead::Batches(batches, end)
         }
     }
 }
 
 /// What a follower is to be sent.
 #[derive(Clone, Debug)]
-pub enum Give<B> {
+pub enum FeedItem<B> {
     /// Nothing for now.
     Nothing,
     /// These batches, in order.
@@ -156,7 +156,7 @@ pub enum Give<B> {
     Snapshot(Arc<Image>),
     /// Nothing ever again on this stream: its lineage differs, which was found out only after this node caught up, and
     /// only the first word of a stream may say so.
-    FollowAgain,
+    Resubscribe,
 }
 
 /// One stream that follows: where its follower stands, as far as it was given something.
@@ -164,24 +164,24 @@ pub enum Give<B> {
 pub struct Subscription {
     position: SnapshotHeader,
     /// It was told that its lineage differs, and waits for the image.
-    told_lineage_differs: bool,
+    divergence_reported: bool,
 }
 
 impl Subscription {
     /// A stream of a follower that stands at `position`.
     #[must_use]
-    pub fn begin<B: Clone>(feed: &Feed<B>, position: SnapshotHeader) -> Self {
-        let told_lineage_differs = matches!(feed.after(position), Next::OtherLineage(_));
+    pub fn new<B: Clone>(feed: &Feed<B>, position: SnapshotHeader) -> Self {
+        let divergence_reported = matches!(feed.read_after(position), FeedRead::Diverged(_));
         Self {
             position,
-            told_lineage_differs,
+            divergence_reported,
         }
     }
 
     /// What the first word of the stream says: whether the follower's lineage is another one.
     #[must_use]
     pub fn lineage_differs(&self) -> bool {
-        self.told_lineage_differs
+        self.divergence_reported
     }
 
     /// Where the follower stands once it has taken in everything that was given.
@@ -192,23 +192,23 @@ impl Subscription {
 
     /// What to send now; to be asked again until there is nothing.
     #[must_use]
-    pub fn next<B: Clone>(&mut self, feed: &Feed<B>) -> Give<B> {
-        match feed.after(self.position) {
-            Next::Nothing => Give::Nothing,
-            Next::Batches(batches, end) => {
+    pub fn next_item<B: Clone>(&mut self, feed: &Feed<B>) -> FeedItem<B> {
+        match feed.read_after(self.position) {
+            FeedRead::Nothing => FeedItem::Nothing,
+            FeedRead::Batches(batches, end) => {
                 self.position = end;
-                Give::Batches(batches)
+                FeedItem::Batches(batches)
             }
-            Next::Snapshot(image) => {
+            FeedRead::Snapshot(image) => {
                 self.position = image.snapshot_header();
-                Give::Snapshot(image)
+                FeedItem::Snapshot(image)
             }
-            Next::OtherLineage(image) if self.told_lineage_differs => {
+            FeedRead::Diverged(image) if self.divergence_reported => {
                 self.position = image.snapshot_header();
-                self.told_lineage_differs = false;
-                Give::Snapshot(image)
+                self.divergence_reported = false;
+                FeedItem::Snapshot(image)
             }
-            Next::OtherLineage(_) => Give::FollowAgain,
+            FeedRead::Diverged(_) => FeedItem::Resubscribe,
         }
     }
 }

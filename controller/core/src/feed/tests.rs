@@ -6,9 +6,9 @@ use metadata::record::Record;
 
 use super::*;
 
-const LIMITS: Limits = Limits {
+const LIMITS: FeedLimits = FeedLimits {
     tail_bytes_max: 100,
-    look_bytes_max: 20,
+    read_bytes_max: 20,
 };
 
 /// Three batches of two records and ten bytes each: terms 1, 1 and 4. A batch is called by the offset behind it.
@@ -41,7 +41,7 @@ fn at(next_offset: i64, last_term: u64) -> SnapshotHeader {
 
 #[test]
 fn a_follower_is_given_what_follows_its_position() {
-    let Next::Batches(batches, end) = feed().after(at(2, 1)) else {
+    let FeedRead::Batches(batches, end) = feed().read_after(at(2, 1)) else {
         panic!("batches are held")
     };
     assert_eq!((batches, end), (vec![4, 6], at(6, 4)));
@@ -49,7 +49,7 @@ fn a_follower_is_given_what_follows_its_position() {
 
 #[test]
 fn one_look_hands_out_no_more_than_its_limit() {
-    let Next::Batches(batches, end) = feed().after(at(0, 0)) else {
+    let FeedRead::Batches(batches, end) = feed().read_after(at(0, 0)) else {
         panic!("batches are held")
     };
     assert_eq!((batches, end), (vec![2, 4], at(4, 1)));
@@ -59,19 +59,19 @@ fn one_look_hands_out_no_more_than_its_limit() {
 fn one_look_hands_out_a_batch_that_is_larger_than_its_limit() {
     let mut feed = feed();
     push(&mut feed, 4, 70);
-    assert!(matches!(feed.after(at(6, 4)), Next::Batches(batches, _) if batches == [8]));
+    assert!(matches!(feed.read_after(at(6, 4)), FeedRead::Batches(batches, _) if batches == [8]));
 }
 
 #[test]
 fn a_follower_that_is_ahead_is_given_nothing() {
-    assert!(matches!(feed().after(at(8, 4)), Next::Nothing));
-    assert!(matches!(feed().after(at(6, 4)), Next::Nothing));
+    assert!(matches!(feed().read_after(at(8, 4)), FeedRead::Nothing));
+    assert!(matches!(feed().read_after(at(6, 4)), FeedRead::Nothing));
 }
 
 #[test]
 fn a_follower_of_another_lineage_is_given_the_image() {
-    assert!(matches!(feed().after(at(4, 3)), Next::OtherLineage(_)));
-    assert!(matches!(feed().after(at(3, 1)), Next::OtherLineage(_)));
+    assert!(matches!(feed().read_after(at(4, 3)), FeedRead::Diverged(_)));
+    assert!(matches!(feed().read_after(at(3, 1)), FeedRead::Diverged(_)));
 }
 
 #[test]
@@ -79,15 +79,15 @@ fn a_follower_behind_what_is_held_is_given_the_image() {
     let mut feed = feed();
     push(&mut feed, 4, 80);
 
-    assert!(matches!(feed.after(at(0, 0)), Next::Snapshot(_)));
-    assert!(matches!(feed.after(at(2, 1)), Next::Batches(..)));
+    assert!(matches!(feed.read_after(at(0, 0)), FeedRead::Snapshot(_)));
+    assert!(matches!(feed.read_after(at(2, 1)), FeedRead::Batches(..)));
 }
 
 #[test]
 fn what_was_written_before_a_downgrade_is_handed_to_nobody() {
     let mut feed = feed();
     for level in [1, 0] {
-        assert!(matches!(feed.after(at(4, 1)), Next::Batches(..)));
+        assert!(matches!(feed.read_after(at(4, 1)), FeedRead::Batches(..)));
         let mut image = Image::clone(feed.image());
         let name = metadata::feature::MILLRACE_VERSION.to_owned();
         let batch = MetadataBatch {
@@ -99,7 +99,7 @@ fn what_was_written_before_a_downgrade_is_handed_to_nobody() {
         image.apply(&batch, Term(4)).unwrap();
         feed.push(image.next_offset.0, 10, Arc::new(image));
     }
-    assert!(matches!(feed.after(at(4, 1)), Next::Snapshot(_)));
+    assert!(matches!(feed.read_after(at(4, 1)), FeedRead::Snapshot(_)));
 }
 
 #[test]
@@ -108,30 +108,30 @@ fn a_snapshot_begins_the_feed_anew() {
     let image = Arc::clone(feed.image());
     feed.replace(image);
 
-    assert!(matches!(feed.after(at(2, 1)), Next::Snapshot(_)));
-    assert!(matches!(feed.after(at(6, 4)), Next::Nothing));
-    assert!(matches!(feed.after(at(6, 3)), Next::OtherLineage(_)));
+    assert!(matches!(feed.read_after(at(2, 1)), FeedRead::Snapshot(_)));
+    assert!(matches!(feed.read_after(at(6, 4)), FeedRead::Nothing));
+    assert!(matches!(feed.read_after(at(6, 3)), FeedRead::Diverged(_)));
 }
 
 #[test]
 fn another_lineage_is_told_with_the_first_word_and_cured_by_the_image() {
     let feed = feed();
-    let mut stream = Subscription::begin(&feed, at(4, 3));
+    let mut stream = Subscription::new(&feed, at(4, 3));
 
     assert!(stream.lineage_differs());
-    assert!(matches!(stream.next(&feed), Give::Snapshot(_)));
+    assert!(matches!(stream.next_item(&feed), FeedItem::Snapshot(_)));
     assert_eq!(stream.position(), at(6, 4));
-    assert!(matches!(stream.next(&feed), Give::Nothing));
+    assert!(matches!(stream.next_item(&feed), FeedItem::Nothing));
 }
 
 #[test]
 fn another_lineage_that_shows_later_ends_the_stream() {
     let mut feed = Feed::new(Arc::default(), LIMITS);
     push(&mut feed, 1, 10);
-    let mut stream = Subscription::begin(&feed, at(4, 3));
+    let mut stream = Subscription::new(&feed, at(4, 3));
     assert!(!stream.lineage_differs());
-    assert!(matches!(stream.next(&feed), Give::Nothing));
+    assert!(matches!(stream.next_item(&feed), FeedItem::Nothing));
 
     push(&mut feed, 4, 10);
-    assert!(matches!(stream.next(&feed), Give::FollowAgain));
+    assert!(matches!(stream.next_item(&feed), FeedItem::Resubscribe));
 }

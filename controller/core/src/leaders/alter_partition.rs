@@ -4,49 +4,55 @@ use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::{LeaderRecovery, Record};
 
-use super::election::PartitionChange;
+use super::election::PartitionChangeBuilder;
 use super::room;
-use crate::command::{AlterPartition, InSyncProposal, PartitionOutcome, PartitionStanding, Reply};
-use crate::decision::{Decision, View, registered};
-use crate::liveness::Liveness;
+use crate::command::{AlterPartition, AlterPartitionEntry, LeaderAndIsr, PartitionOutcome, Reply};
+use crate::decision::{Decision, DecisionContext, check_broker_epoch};
+use crate::liveness::BrokerLiveness;
 use crate::mutants::{self, Mutant};
 use crate::refusal::{PartitionName, Refusal};
-use crate::rules::TopicRules;
+use crate::rules::ElectionConfigCache;
 
 /// Decides about each wish by itself.
 ///
 /// # Errors
 /// When the sender is not registered under this epoch (R3.50).
-pub fn alter(view: &View<'_>, liveness: &Liveness, command: &AlterPartition) -> Result<Decision, Refusal> {
-    registered(view.image, command.broker, command.epoch)?;
-    let mut rules = TopicRules::of(view.image, view.settings);
+pub fn alter(
+    context: &DecisionContext<'_>,
+    liveness: &BrokerLiveness,
+    command: &AlterPartition,
+) -> Result<Decision, Refusal> {
+    check_broker_epoch(context.image, command.broker, command.epoch)?;
+    let mut config = ElectionConfigCache::new(context.image, context.settings);
     // A partition named twice is judged on what its first wish made of it.
-    let mut after = view.image.clone();
+    let mut after = context.image.clone();
     let mut records = Vec::new();
     let mut outcomes = Vec::new();
-    for wish in &command.partitions {
-        let result = judge(&after, command.broker, wish).and_then(|partition| {
+    for proposal in &command.partitions {
+        let result = validate_proposal(&after, command.broker, proposal).and_then(|partition| {
             let topic = after
                 .topics
-                .get(&wish.partition.topic)
+                .get(&proposal.partition.topic)
                 .expect("the partition was found in it");
-            let rules = rules.election(topic);
-            let in_sync: Vec<BrokerId> = wish.in_sync.iter().map(|member| member.broker).collect();
-            let has_no_room = |id: &&BrokerId| {
+            let config = config.for_topic(topic);
+            let isr: Vec<BrokerId> = proposal.isr.iter().map(|member| member.broker).collect();
+            let is_disk_full = |id: &&BrokerId| {
                 !partition.isr.contains(id)
-                    && room::is_in_the_way(&after, liveness, rules, partition, &in_sync, **id)
+                    && room::should_leave_isr(&after, liveness, config, partition, &isr, **id)
             };
-            if let Some(broker) = in_sync.iter().find(has_no_room) {
+            if let Some(broker) = isr.iter().find(is_disk_full) {
                 return Err(Refusal::IneligibleReplica {
-                    partition: wish.partition,
+                    partition: proposal.partition,
                     broker: *broker,
                     reason: "its disk is full".to_owned(),
                 });
             }
-            Ok(PartitionChange::of(wish.partition, partition, &after, rules)
-                .with_in_sync(in_sync)
-                .with_recovery(wish.recovery)
-                .record())
+            Ok(
+                PartitionChangeBuilder::new(proposal.partition, partition, &after, config)
+                    .with_isr(isr)
+                    .with_recovery(proposal.recovery)
+                    .build(),
+            )
         });
         let result = result.and_then(|record| {
             if let Some(record) = record {
@@ -56,27 +62,30 @@ pub fn alter(view: &View<'_>, liveness: &Liveness, command: &AlterPartition) -> 
                     .expect("what was decided on an image replays on it");
                 records.push(record);
             }
-            outcome(&after, command.broker, wish.partition)
+            leader_and_isr(&after, command.broker, proposal.partition)
         });
         outcomes.push(PartitionOutcome {
-            partition: wish.partition,
+            partition: proposal.partition,
             result,
         });
     }
-    let decision = Decision::of(Reply::PartitionsAltered(outcomes))
+    let decision = Decision::new(Reply::PartitionsAltered(outcomes))
         .splittable()
-        .because(reason(view.image, &records));
+        .with_reason(describe_changes(context.image, &records));
     Ok(Decision { records, ..decision })
 }
 
-fn reason(image: &Image, records: &[Record]) -> &'static str {
+fn describe_changes(image: &Image, records: &[Record]) -> &'static str {
     let changes = records.iter().filter_map(|record| match record {
         Record::PartitionChanged(it) => Some((&image.partition(it.partition)?.isr, it.isr.as_ref()?)),
         _ => None,
     });
     let has_more = |one: &[BrokerId], other: &[BrokerId]| one.iter().any(|id| !other.contains(id));
-    match changes.fold((false, false), |(left, joined), (was, is)| {
-        (left || has_more(was, is), joined || has_more(is, was))
+    match changes.fold((false, false), |(left, joined), (old_isr, new_isr)| {
+        (
+            left || has_more(old_isr, new_isr),
+            joined || has_more(new_isr, old_isr),
+        )
     }) {
         (true, true) => "followers fell behind, and others caught up",
         (true, false) => "a follower fell behind its leader",
@@ -86,17 +95,17 @@ fn reason(image: &Image, records: &[Record]) -> &'static str {
 }
 
 /// R3.53, and R3.54: when the change moved the leadership, its old holder must not go on.
-fn outcome(after: &Image, sender: BrokerId, id: PartitionId) -> Result<PartitionStanding, Refusal> {
+fn leader_and_isr(after: &Image, sender: BrokerId, id: PartitionId) -> Result<LeaderAndIsr, Refusal> {
     let partition = after.partition(id).expect("the partition was found before");
     match partition.leader {
         Some(leader) if leader != sender => Err(Refusal::NewLeaderElected {
             partition: id,
             leader,
         }),
-        _ => Ok(PartitionStanding {
+        _ => Ok(LeaderAndIsr {
             leader: partition.leader,
             leader_epoch: partition.leader_epoch,
-            in_sync: partition.isr.clone(),
+            isr: partition.isr.clone(),
             recovery: partition.recovery,
             epoch: partition.epoch,
         }),
@@ -104,92 +113,104 @@ fn outcome(after: &Image, sender: BrokerId, id: PartitionId) -> Result<Partition
 }
 
 /// The rows of R3.51, in order.
-fn judge<'a>(image: &'a Image, sender: BrokerId, wish: &InSyncProposal) -> Result<&'a Partition, Refusal> {
-    let id = wish.partition;
+fn validate_proposal<'a>(
+    image: &'a Image,
+    sender: BrokerId,
+    proposal: &AlterPartitionEntry,
+) -> Result<&'a Partition, Refusal> {
+    let id = proposal.partition;
     let topic = image
         .topics
         .get(&id.topic)
         .ok_or(Refusal::UnknownTopicId(id.topic))?;
-    let held = topic
+    let current = topic
         .partitions
         .get(&id.index)
         .ok_or_else(|| Refusal::UnknownPartition(PartitionName(topic.name.clone(), id.index.0)))?;
-    if wish.leader_epoch > held.leader_epoch || wish.partition_epoch > held.epoch {
+    if proposal.leader_epoch > current.leader_epoch || proposal.partition_epoch > current.epoch {
         return Err(Refusal::StaleControllerView {
             partition: id,
-            leader_epoch: held.leader_epoch,
-            epoch: held.epoch,
+            leader_epoch: current.leader_epoch,
+            epoch: current.epoch,
         });
     }
-    if wish.leader_epoch < held.leader_epoch {
+    if proposal.leader_epoch < current.leader_epoch {
         return Err(Refusal::FencedLeaderEpoch {
             partition: id,
-            held: held.leader_epoch,
-            given: wish.leader_epoch,
+            held: current.leader_epoch,
+            given: proposal.leader_epoch,
         });
     }
-    if held.leader != Some(sender) {
+    if current.leader != Some(sender) {
         return Err(Refusal::InvalidRequest(format!(
             "broker {sender} does not lead {id}"
         )));
     }
     if mutants::is_selected(Mutant::StaleAlterPartitionAccepted) {
-        return Ok(held);
+        return Ok(current);
     }
-    if wish.partition_epoch < held.epoch {
+    if proposal.partition_epoch < current.epoch {
         return Err(Refusal::StalePartitionEpoch {
             partition: id,
-            held: held.epoch,
-            given: wish.partition_epoch,
+            held: current.epoch,
+            given: proposal.partition_epoch,
         });
     }
-    members_are_sound(held, sender, wish)?;
-    recovery_is_sound(held, wish)?;
-    members_are_eligible(image, held, wish)?;
-    Ok(held)
+    validate_isr_members(current, sender, proposal)?;
+    validate_recovery_state(current, proposal)?;
+    validate_isr_eligibility(image, current, proposal)?;
+    Ok(current)
 }
 
 /// Rows 7 and 8.
-fn members_are_sound(held: &Partition, sender: BrokerId, wish: &InSyncProposal) -> Result<(), Refusal> {
-    let id = wish.partition;
+fn validate_isr_members(
+    current: &Partition,
+    sender: BrokerId,
+    proposal: &AlterPartitionEntry,
+) -> Result<(), Refusal> {
+    let id = proposal.partition;
     let invalid = |reason: String| Err(Refusal::InvalidRequest(format!("{id}: {reason}")));
-    for (at, member) in wish.in_sync.iter().enumerate() {
+    for (at, member) in proposal.isr.iter().enumerate() {
         let broker = member.broker;
-        if !held.replicas.contains(&broker) {
+        if !current.replicas.contains(&broker) {
             return invalid(format!("broker {broker} is no replica"));
         }
-        if wish.in_sync[..at].iter().any(|other| other.broker == broker) {
+        if proposal.isr[..at].iter().any(|other| other.broker == broker) {
             return invalid(format!("broker {broker} is in sync twice"));
         }
     }
-    if !wish.in_sync.iter().any(|member| member.broker == sender) {
+    if !proposal.isr.iter().any(|member| member.broker == sender) {
         return invalid("the leader is not in sync".to_owned());
     }
     Ok(())
 }
 
 /// Rows 9 and 10.
-fn recovery_is_sound(held: &Partition, wish: &InSyncProposal) -> Result<(), Refusal> {
-    let id = wish.partition;
-    if wish.recovery == LeaderRecovery::Recovered {
+fn validate_recovery_state(current: &Partition, proposal: &AlterPartitionEntry) -> Result<(), Refusal> {
+    let id = proposal.partition;
+    if proposal.recovery == LeaderRecovery::Recovered {
         return Ok(());
     }
-    if wish.in_sync.len() > 1 {
+    if proposal.isr.len() > 1 {
         let reason = format!("{id}: nobody is in sync with a leader that is recovering");
         return Err(Refusal::InvalidRequest(reason));
     }
-    if held.recovery == LeaderRecovery::Recovered {
+    if current.recovery == LeaderRecovery::Recovered {
         return Err(Refusal::InvalidRequest(format!("{id}: the leader has recovered")));
     }
     Ok(())
 }
 
 /// Row 11, and beyond Kafka: a replica whose directory failed holds nothing that an in-sync set could count on.
-fn members_are_eligible(image: &Image, held: &Partition, wish: &InSyncProposal) -> Result<(), Refusal> {
-    for member in &wish.in_sync {
+fn validate_isr_eligibility(
+    image: &Image,
+    current: &Partition,
+    proposal: &AlterPartitionEntry,
+) -> Result<(), Refusal> {
+    for member in &proposal.isr {
         let ineligible = |reason: String| {
             Err(Refusal::IneligibleReplica {
-                partition: wish.partition,
+                partition: proposal.partition,
                 broker: member.broker,
                 reason,
             })
@@ -203,7 +224,7 @@ fn members_are_eligible(image: &Image, held: &Partition, wish: &InSyncProposal) 
         if broker.fenced {
             return ineligible("it is fenced".to_owned());
         }
-        if !image.is_replica_online(held, member.broker) {
+        if !image.is_replica_online(current, member.broker) {
             return ineligible("the directory of its replica failed".to_owned());
         }
         if let Some(given) = member.epoch

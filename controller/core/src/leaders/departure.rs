@@ -8,25 +8,25 @@ use ids::{BrokerEpoch, BrokerId, DirectoryId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::{BrokerRegistrationChanged, Record};
 
-use super::election::{Movement, PartitionChange};
-use crate::directories::Fewest;
+use super::election::{BrokerOverrides, PartitionChangeBuilder};
+use crate::directories::DirectoryLoad;
 use crate::mutants::{self, Mutant};
-use crate::rules::TopicRules;
+use crate::rules::ElectionConfigCache;
 use crate::settings::Settings;
 
 /// A broker leaves in order, or is not heard any more: out of every in-sync set, leaderships elsewhere.
 #[must_use]
-pub fn leave(image: &Image, settings: &Settings, broker: BrokerId) -> Vec<Record> {
-    let movement = Movement {
+pub fn remove_from_isrs(image: &Image, settings: &Settings, broker: BrokerId) -> Vec<Record> {
+    let overrides = BrokerOverrides {
         leaving: Some(broker),
-        ..Movement::default()
+        ..BrokerOverrides::default()
     };
-    changes(image, settings, movement, image.lookup().with_isr_member(broker))
+    partition_changes(image, settings, overrides, image.lookup().with_isr_member(broker))
 }
 
 /// How the former process of a broker ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stop {
+pub enum ShutdownKind {
     /// In order: what it had counts.
     Clean,
     /// Not in order: what it had is not trusted.
@@ -41,66 +41,78 @@ pub enum Stop {
 /// not eligible. So does one that was placed while the broker had no directory left. One that is `UNASSIGNED` stays so:
 /// nobody here knows where it lies.
 #[must_use]
-pub fn restart(
+pub fn handle_broker_restart(
     image: &Image,
     settings: &Settings,
     broker: BrokerId,
-    stop: Stop,
+    shutdown: ShutdownKind,
     directories: &[DirectoryId],
 ) -> Vec<Record> {
-    let mut fewest = Fewest::of(image, broker, directories);
+    let mut load = DirectoryLoad::new(image, broker, directories);
     let is_displaced = |partition: &Partition| {
-        let lies_in = partition.directory_on(broker);
-        lies_in.is_some_and(|it| it != DirectoryId::UNASSIGNED && !directories.contains(&it))
+        let directory = partition.directory_on(broker);
+        directory.is_some_and(|it| it != DirectoryId::UNASSIGNED && !directories.contains(&it))
     };
     let lookup = image.lookup();
     let mut partitions: BTreeSet<PartitionId> = lookup.with_isr_member(broker).collect();
-    if stop == Stop::Unclean {
+    if shutdown == ShutdownKind::Unclean {
         partitions.extend(lookup.with_elr_member(broker));
     }
     let displaced = |id: &PartitionId| image.partition(*id).is_some_and(|it| is_displaced(it));
     partitions.extend(lookup.assigned_to(broker).filter(displaced));
-    let leaving = Movement {
+    let leaving = BrokerOverrides {
         leaving: Some(broker),
-        ..Movement::default()
+        ..BrokerOverrides::default()
     };
-    let unclean = Movement {
-        unclean: Some(broker),
-        ..Movement::default()
+    let unclean = BrokerOverrides {
+        unclean_shutdown: Some(broker),
+        ..BrokerOverrides::default()
     };
-    each_change(image, settings, partitions.into_iter(), |change, partition| {
+    build_changes(image, settings, partitions.into_iter(), |change, partition| {
         if is_displaced(partition) {
-            return change.moving(unclean).emptied_into(broker, fewest.next_place());
+            return change
+                .with_overrides(unclean)
+                .with_empty_directory(broker, load.assign_least_loaded());
         }
-        change.moving(match stop {
-            Stop::Clean => leaving,
-            Stop::Unclean => unclean,
+        change.with_overrides(match shutdown {
+            ShutdownKind::Clean => leaving,
+            ShutdownKind::Unclean => unclean,
         })
     })
 }
 
 /// A broker becomes active: it may lead what has no leader.
 #[must_use]
-pub fn arrive(image: &Image, settings: &Settings, broker: BrokerId) -> Vec<Record> {
-    let movement = Movement {
-        arriving: Some(broker),
-        ..Movement::default()
+pub fn handle_broker_unfenced(image: &Image, settings: &Settings, broker: BrokerId) -> Vec<Record> {
+    let overrides = BrokerOverrides {
+        unfencing: Some(broker),
+        ..BrokerOverrides::default()
     };
-    changes(image, settings, movement, image.lookup().leaderless())
+    partition_changes(image, settings, overrides, image.lookup().leaderless())
 }
 
 /// The rules have changed: what has no leader may get one.
 #[must_use]
 pub fn elect_leaderless(image: &Image, settings: &Settings) -> Vec<Record> {
-    changes(image, settings, Movement::default(), image.lookup().leaderless())
+    partition_changes(
+        image,
+        settings,
+        BrokerOverrides::default(),
+        image.lookup().leaderless(),
+    )
 }
 
 /// Fencing: partitions first, the fence last. A long list is split over several batches, and every prefix must be a
 /// state that the cluster can live in (R1.32).
 #[must_use]
-pub fn fence(image: &Image, settings: &Settings, broker: BrokerId, epoch: BrokerEpoch) -> Vec<Record> {
-    let mut records = leave(image, settings, broker);
-    let fence = standing(broker, epoch, |change| change.fenced = Some(true));
+pub fn handle_broker_fenced(
+    image: &Image,
+    settings: &Settings,
+    broker: BrokerId,
+    epoch: BrokerEpoch,
+) -> Vec<Record> {
+    let mut records = remove_from_isrs(image, settings, broker);
+    let fence = registration_change(broker, epoch, |change| change.fenced = Some(true));
     match mutants::is_selected(Mutant::FenceBeforeMovingLeaders) {
         true => records.insert(0, fence),
         false => records.push(fence),
@@ -111,7 +123,7 @@ pub fn fence(image: &Image, settings: &Settings, broker: BrokerId, epoch: Broker
 /// Directories of a broker went offline: the registration forgets them, and their partitions lose the broker
 /// (R3.82).
 #[must_use]
-pub fn lose_directories(
+pub fn handle_directories_offline(
     image: &Image,
     settings: &Settings,
     broker: BrokerId,
@@ -126,31 +138,31 @@ pub fn lose_directories(
     }
     let online = registration.directories.iter().copied().filter(|it| !is_lost(it));
     let online: Vec<DirectoryId> = online.collect();
-    let mut records = vec![standing(broker, registration.epoch, |change| {
+    let mut records = vec![registration_change(broker, registration.epoch, |change| {
         change.directories = Some(online);
     })];
     if mutants::is_selected(Mutant::LostDirectoryKeepsItsReplicas) {
         return records;
     }
-    let movement = Movement {
+    let overrides = BrokerOverrides {
         leaving: Some(broker),
-        ..Movement::default()
+        ..BrokerOverrides::default()
     };
-    let lies_there = |id: &PartitionId| {
+    let is_in_directory = |id: &PartitionId| {
         image
             .partition(*id)
             .and_then(|partition| partition.directory_on(broker))
             .is_some_and(|directory| is_lost(&directory))
     };
-    let partitions = image.lookup().assigned_to(broker).filter(lies_there);
-    records.extend(changes(image, settings, movement, partitions));
+    let partitions = image.lookup().assigned_to(broker).filter(is_in_directory);
+    records.extend(partition_changes(image, settings, overrides, partitions));
     records
 }
 
 /// Replicas of a broker lie in other directories than was known. Where that one has failed meanwhile, they are lost with it
 /// (R3.81).
 #[must_use]
-pub fn relocate(
+pub fn handle_directory_assignments(
     image: &Image,
     settings: &Settings,
     broker: BrokerId,
@@ -162,12 +174,14 @@ pub fn relocate(
         known.is_some_and(|known| known != **directory)
     });
     let records = moved.flat_map(|(id, directory)| {
-        let movement = Movement {
+        let overrides = BrokerOverrides {
             leaving: Some(broker).filter(|_| !online.contains(directory)),
-            ..Movement::default()
+            ..BrokerOverrides::default()
         };
-        each_change(image, settings, [*id].into_iter(), |change, _| {
-            change.moving(movement).moved_into(broker, *directory)
+        build_changes(image, settings, [*id].into_iter(), |change, _| {
+            change
+                .with_overrides(overrides)
+                .with_directory(broker, *directory)
         })
     });
     records.collect()
@@ -175,7 +189,7 @@ pub fn relocate(
 
 /// A record that changes a registration in place.
 #[must_use]
-pub fn standing(
+pub fn registration_change(
     broker: BrokerId,
     epoch: BrokerEpoch,
     set: impl FnOnce(&mut BrokerRegistrationChanged),
@@ -191,28 +205,30 @@ pub fn standing(
     Record::BrokerRegistrationChanged(change)
 }
 
-fn changes(
+fn partition_changes(
     image: &Image,
     settings: &Settings,
-    movement: Movement,
+    overrides: BrokerOverrides,
     partitions: impl Iterator<Item = PartitionId>,
 ) -> Vec<Record> {
-    each_change(image, settings, partitions, |change, _| change.moving(movement))
+    build_changes(image, settings, partitions, |change, _| {
+        change.with_overrides(overrides)
+    })
 }
 
-fn each_change(
+fn build_changes(
     image: &Image,
     settings: &Settings,
     partitions: impl Iterator<Item = PartitionId>,
-    mut shape: impl for<'a> FnMut(PartitionChange<'a>, &Partition) -> PartitionChange<'a>,
+    mut configure: impl for<'a> FnMut(PartitionChangeBuilder<'a>, &Partition) -> PartitionChangeBuilder<'a>,
 ) -> Vec<Record> {
-    let mut rules = TopicRules::of(image, settings);
+    let mut config = ElectionConfigCache::new(image, settings);
     partitions
         .filter_map(|id| {
             let topic = image.topics.get(&id.topic)?;
             let partition = topic.partitions.get(&id.index)?;
-            let change = PartitionChange::of(id, partition, image, rules.election(topic));
-            shape(change, partition).record()
+            let change = PartitionChangeBuilder::new(id, partition, image, config.for_topic(topic));
+            configure(change, partition).build()
         })
         .map(Record::PartitionChanged)
         .collect()

@@ -6,33 +6,37 @@ use metadata::image::Image;
 use metadata::record::{LeaderChange, PartitionChanged, Record};
 
 use super::best_log;
-use super::election::{Election, PartitionChange};
-use crate::command::{ElectLeaders, ElectionKind, ElectionOutcome, Reply};
-use crate::decision::{Decision, View};
-use crate::liveness::Logs;
+use super::election::{Election, PartitionChangeBuilder};
+use crate::command::{ElectLeaders, ElectionOutcome, ElectionType, Reply};
+use crate::decision::{Decision, DecisionContext};
+use crate::liveness::LogReports;
 use crate::refusal::{PartitionName, Refusal};
-use crate::rules::{ElectionRules, TopicRules, Unclean};
-use crate::time::in_time;
+use crate::rules::{ElectionConfig, ElectionConfigCache, UncleanPolicy};
+use crate::time::check_timeout;
 
 /// Elects.
 ///
 /// # Errors
 /// When whoever asks may not alter the cluster, or the time was over before it began (R0.4). Refusals of single partitions are in the reply.
-pub fn elect(view: &View<'_>, logs: &Logs, command: &ElectLeaders) -> Result<Decision, Refusal> {
-    view.expect_on_cluster(Operation::Alter)?;
-    in_time(command.timeout_ms)?;
-    let mut rules = TopicRules::of(view.image, view.settings);
+pub fn elect(
+    context: &DecisionContext<'_>,
+    log_reports: &LogReports,
+    command: &ElectLeaders,
+) -> Result<Decision, Refusal> {
+    context.authorize_cluster(Operation::Alter)?;
+    check_timeout(command.timeout_ms)?;
+    let mut config = ElectionConfigCache::new(context.image, context.settings);
     let mut records = Vec::new();
     let mut outcomes = Vec::new();
-    let mut judge = |topic: &str, partition: i32| {
+    let mut elect_partition = |topic: &str, partition: i32| {
         let elected = elect_one(
-            view.image,
-            logs,
-            &mut rules,
+            context.image,
+            log_reports,
+            &mut config,
             command.kind,
             &PartitionName(topic.to_owned(), partition),
         );
-        let refused = match elected {
+        let error = match elected {
             Ok(record) => {
                 records.push(Record::PartitionChanged(record));
                 None
@@ -42,7 +46,7 @@ pub fn elect(view: &View<'_>, logs: &Logs, command: &ElectLeaders) -> Result<Dec
         ElectionOutcome {
             topic: topic.to_owned(),
             partition,
-            refused,
+            refusal: error,
         }
     };
     match &command.partitions {
@@ -51,24 +55,27 @@ pub fn elect(view: &View<'_>, logs: &Logs, command: &ElectLeaders) -> Result<Dec
             outcomes.extend(
                 partitions
                     .iter()
-                    .map(|(topic, partition)| judge(topic, *partition)),
+                    .map(|(topic, partition)| elect_partition(topic, *partition)),
             );
         }
         None => {
-            let all = view
+            let all = context
                 .image
                 .topic_names
                 .keys()
-                .filter_map(|name| view.image.topic_by_name(name));
+                .filter_map(|name| context.image.topic_by_name(name));
             let each = all.flat_map(|topic| topic.partitions.keys().map(|index| (&topic.name, index.0)));
-            let is_told =
-                |outcome: &ElectionOutcome| !matches!(outcome.refused, Some(Refusal::ElectionNotNeeded(_)));
-            outcomes.extend(each.map(|(topic, index)| judge(topic, index)).filter(is_told));
+            let is_reported =
+                |outcome: &ElectionOutcome| !matches!(outcome.refusal, Some(Refusal::ElectionNotNeeded(_)));
+            outcomes.extend(
+                each.map(|(topic, index)| elect_partition(topic, index))
+                    .filter(is_reported),
+            );
         }
     }
     let decision = Decision {
         records,
-        ..Decision::of(Reply::LeadersElected(outcomes)).because("an election was asked for")
+        ..Decision::new(Reply::LeadersElected(outcomes)).with_reason("an election was asked for")
     };
     Ok(match command.partitions {
         Some(_) => decision,
@@ -78,34 +85,36 @@ pub fn elect(view: &View<'_>, logs: &Logs, command: &ElectLeaders) -> Result<Dec
 
 fn elect_one(
     image: &Image,
-    logs: &Logs,
-    rules: &mut TopicRules<'_>,
-    kind: ElectionKind,
+    log_reports: &LogReports,
+    config: &mut ElectionConfigCache<'_>,
+    kind: ElectionType,
     name: &PartitionName,
 ) -> Result<PartitionChanged, Refusal> {
-    let id = name.find(image)?;
+    let id = name.resolve(image)?;
     let topic = &image.topics[&id.topic];
     let partition = &topic.partitions[&id.index];
-    let rules = rules.election(topic);
-    let why = || {
+    let config = config.for_topic(topic);
+    let explanation = || {
         explain::partition(image, &EventIndex::default(), topic, id.index)
             .map(|it| it.to_string())
             .unwrap_or_default()
     };
     let preferred = partition.replicas.first().copied();
     match kind {
-        ElectionKind::Preferred if partition.leader != preferred => {
-            let change = PartitionChange::of(id, partition, image, rules).electing(Election::Preferred);
+        ElectionType::Preferred if partition.leader != preferred => {
+            let change =
+                PartitionChangeBuilder::new(id, partition, image, config).with_election(Election::Preferred);
             change
-                .record()
+                .build()
                 .filter(|record| record.leader == preferred.map(LeaderChange::To))
-                .ok_or_else(|| Refusal::PreferredLeaderNotAvailable(why()))
+                .ok_or_else(|| Refusal::PreferredLeaderNotAvailable(explanation()))
         }
-        ElectionKind::Unclean if partition.leader.is_none() => {
+        ElectionType::Unclean if partition.leader.is_none() => {
             // Whoever asks takes the loss upon himself: the topic's configuration is not asked.
-            let unclean = Unclean::Allowed;
-            let elected = best_log::election(image, logs, id, ElectionRules { unclean, ..rules });
-            elected.ok_or_else(|| Refusal::EligibleLeadersNotAvailable(why()))
+            let unclean = UncleanPolicy::Allowed;
+            let elected =
+                best_log::elect_partition(image, log_reports, id, ElectionConfig { unclean, ..config });
+            elected.ok_or_else(|| Refusal::EligibleLeadersNotAvailable(explanation()))
         }
         _ => Err(Refusal::ElectionNotNeeded(name.clone())),
     }

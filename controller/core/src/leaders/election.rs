@@ -7,7 +7,7 @@ use metadata::image::{Image, Partition};
 use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged};
 
 use crate::mutants::{self, Mutant};
-use crate::rules::{ElectionRules, Unclean};
+use crate::rules::{ElectionConfig, UncleanPolicy};
 
 /// Which leader is looked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,125 +20,138 @@ pub enum Election {
 
 /// Brokers that an operation sees differently than the image does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Movement {
+pub struct BrokerOverrides {
     /// Counts as active, although it is still fenced.
-    pub arriving: Option<BrokerId>,
+    pub unfencing: Option<BrokerId>,
     /// Counts as gone, although it is still active.
     pub leaving: Option<BrokerId>,
     /// Restarted without a clean stop: what it had is not trusted.
-    pub unclean: Option<BrokerId>,
+    pub unclean_shutdown: Option<BrokerId>,
 }
 
 /// A partition on its way into another state.
 #[derive(Clone, Debug)]
-pub struct PartitionChange<'a> {
+pub struct PartitionChangeBuilder<'a> {
     id: PartitionId,
     before: &'a Partition,
     image: &'a Image,
-    rules: ElectionRules,
-    eligible_served: bool,
+    config: ElectionConfig,
+    elr_enabled: bool,
     election: Election,
-    movement: Movement,
+    overrides: BrokerOverrides,
     /// The best log first; `None` while nobody was asked.
     ranking: Option<Vec<BrokerId>>,
     replicas: Vec<BrokerId>,
     /// Replicas that get a directory with this change.
-    placed: Vec<(BrokerId, DirectoryId)>,
+    new_directories: Vec<(BrokerId, DirectoryId)>,
     emptied: Option<BrokerId>,
-    in_sync: Vec<BrokerId>,
-    eligible: Vec<BrokerId>,
-    adding: Vec<BrokerId>,
-    removing: Vec<BrokerId>,
+    isr: Vec<BrokerId>,
+    elr: Vec<BrokerId>,
+    adding_replicas: Vec<BrokerId>,
+    removing_replicas: Vec<BrokerId>,
     recovery: LeaderRecovery,
 }
 
 /// Who was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Elected {
+enum ElectionResult {
     /// With all committed data.
     Clean(BrokerId),
     /// Perhaps without.
-    Uncleanly(BrokerId),
-    Nobody,
+    Unclean(BrokerId),
+    NoLeader,
 }
 
-impl<'a> PartitionChange<'a> {
+impl<'a> PartitionChangeBuilder<'a> {
     /// A change of nothing yet.
     #[must_use]
-    pub fn of(id: PartitionId, before: &'a Partition, image: &'a Image, rules: ElectionRules) -> Self {
+    pub fn new(id: PartitionId, before: &'a Partition, image: &'a Image, config: ElectionConfig) -> Self {
         Self {
             id,
             before,
             image,
-            rules,
-            eligible_served: crate::rules::eligible_replicas_served(image),
+            config,
+            elr_enabled: crate::rules::is_elr_enabled(image),
             election: Election::Any,
-            movement: Movement::default(),
+            overrides: BrokerOverrides::default(),
             ranking: None,
             replicas: before.replicas.clone(),
-            placed: Vec::new(),
+            new_directories: Vec::new(),
             emptied: None,
-            in_sync: before.isr.clone(),
-            eligible: before.elr.clone(),
-            adding: before.adding_replicas.clone(),
-            removing: before.removing_replicas.clone(),
+            isr: before.isr.clone(),
+            elr: before.elr.clone(),
+            adding_replicas: before.adding_replicas.clone(),
+            removing_replicas: before.removing_replicas.clone(),
             recovery: before.recovery,
         }
     }
 
     /// Sees brokers as the operation does; those that go are taken out of the in-sync set.
     #[must_use]
-    pub fn moving(mut self, movement: Movement) -> Self {
-        self.movement = movement;
-        let gone = [movement.leaving, movement.unclean];
-        self.in_sync.retain(|id| !gone.contains(&Some(*id)));
+    pub fn with_overrides(mut self, overrides: BrokerOverrides) -> Self {
+        self.overrides = overrides;
+        let gone = [overrides.leaving, overrides.unclean_shutdown];
+        self.isr.retain(|id| !gone.contains(&Some(*id)));
         self
     }
 
     /// A replica lies in another directory, with all that it has.
     #[must_use]
-    pub fn moved_into(mut self, broker: BrokerId, directory: DirectoryId) -> Self {
-        self.placed.push((broker, directory));
+    pub fn with_directory(mut self, broker: BrokerId, directory: DirectoryId) -> Self {
+        self.new_directories.push((broker, directory));
         self
     }
 
     /// A replica begins empty in another directory.
     #[must_use]
-    pub fn emptied_into(mut self, broker: BrokerId, directory: DirectoryId) -> Self {
+    pub fn with_empty_directory(mut self, broker: BrokerId, directory: DirectoryId) -> Self {
         self.emptied = Some(broker);
-        self.moved_into(broker, directory)
+        self.with_directory(broker, directory)
     }
 
     /// A reassignment begins, or gets another target (R3.61). `place` chooses the directory of a new replica.
     #[must_use]
-    pub fn towards(mut self, target: &[BrokerId], mut place: impl FnMut(BrokerId) -> DirectoryId) -> Self {
-        let held = &self.before.replicas;
-        let mut new: Vec<BrokerId> = target.iter().copied().filter(|id| !held.contains(id)).collect();
+    pub fn with_target_replicas(
+        mut self,
+        target: &[BrokerId],
+        mut assign_directory: impl FnMut(BrokerId) -> DirectoryId,
+    ) -> Self {
+        let current = &self.before.replicas;
+        let mut new: Vec<BrokerId> = target
+            .iter()
+            .copied()
+            .filter(|id| !current.contains(id))
+            .collect();
         new.sort_unstable();
-        self.placed = new.iter().map(|id| (*id, place(*id))).collect();
+        self.new_directories = new.iter().map(|id| (*id, assign_directory(*id))).collect();
         // The same wish once more must not make replicas of those that are still being copied.
-        self.adding.retain(|id| new.is_empty() && target.contains(id));
-        self.adding.extend(new);
-        self.removing = held.iter().copied().filter(|id| !target.contains(id)).collect();
-        self.removing.sort_unstable();
-        self.replicas = [target, &self.removing].concat();
+        self.adding_replicas
+            .retain(|id| new.is_empty() && target.contains(id));
+        self.adding_replicas.extend(new);
+        self.removing_replicas = current
+            .iter()
+            .copied()
+            .filter(|id| !target.contains(id))
+            .collect();
+        self.removing_replicas.sort_unstable();
+        self.replicas = [target, &self.removing_replicas].concat();
         self
     }
 
     /// A reassignment is cancelled (R3.64).
     #[must_use]
-    pub fn cancelled(mut self) -> Self {
-        let adding = std::mem::take(&mut self.adding);
-        self.replicas.retain(|id| !adding.contains(id));
-        self.in_sync.retain(|id| !adding.contains(id));
-        self.removing.clear();
+    pub fn cancel_reassignment(mut self) -> Self {
+        let adding_replicas = std::mem::take(&mut self.adding_replicas);
+        self.replicas.retain(|id| !adding_replicas.contains(id));
+        self.isr.retain(|id| !adding_replicas.contains(id));
+        self.removing_replicas.clear();
         self
     }
 
     /// The in-sync set that is wished for.
     #[must_use]
-    pub fn with_in_sync(mut self, in_sync: Vec<BrokerId>) -> Self {
-        self.in_sync = in_sync;
+    pub fn with_isr(mut self, isr: Vec<BrokerId>) -> Self {
+        self.isr = isr;
         self
     }
 
@@ -151,7 +164,7 @@ impl<'a> PartitionChange<'a> {
 
     /// Looks for another kind of leader.
     #[must_use]
-    pub fn electing(mut self, election: Election) -> Self {
+    pub fn with_election(mut self, election: Election) -> Self {
         self.election = election;
         self
     }
@@ -166,31 +179,31 @@ impl<'a> PartitionChange<'a> {
 
     /// The record that makes the change; nothing when nothing changes.
     #[must_use]
-    pub fn record(mut self) -> Option<PartitionChanged> {
-        self.complete_reassignment();
-        self.recompute_eligible();
-        let elected = self.elect();
+    pub fn build(mut self) -> Option<PartitionChanged> {
+        self.maybe_complete_reassignment();
+        self.recompute_elr();
+        let elected = self.elect_leader();
         let leader = match elected {
-            Elected::Clean(broker) | Elected::Uncleanly(broker) => Some(broker),
-            Elected::Nobody => None,
+            ElectionResult::Clean(broker) | ElectionResult::Unclean(broker) => Some(broker),
+            ElectionResult::NoLeader => None,
         };
         let mut record = PartitionChanged::new(self.id);
-        self.seat(elected);
-        if leader != self.before.leader || self.drops_a_replica() {
+        self.apply_election(elected);
+        if leader != self.before.leader || self.removes_replica() {
             // A leader of fewer replicas gets a new epoch even when it stays, so that the dropped one is fenced off
             // (R3.3).
             record.leader = Some(leader.map_or(LeaderChange::Nobody, LeaderChange::To));
         }
         // Where none is in sync, they are all that tells who has the data, also after the feature was turned off (R3.38).
-        if !self.eligible_served && (leader.is_some() || !self.before.isr.is_empty()) {
-            self.eligible.clear();
+        if !self.elr_enabled && (leader.is_some() || !self.before.isr.is_empty()) {
+            self.elr.clear();
         }
-        record.elr = (self.eligible != self.before.elr).then(|| self.eligible.clone());
+        record.elr = (self.elr != self.before.elr).then(|| self.elr.clone());
         // Without eligible replicas the last in-sync one stays listed: dropping it would forget who has the data
         // (R3.17).
-        let may_be_written = !self.in_sync.is_empty() || self.eligible_served;
-        if may_be_written && self.in_sync != self.before.isr {
-            record.isr = Some(self.in_sync.clone());
+        let may_be_written = !self.isr.is_empty() || self.elr_enabled;
+        if may_be_written && self.isr != self.before.isr {
+            record.isr = Some(self.isr.clone());
         }
         record.last_known_leader = self.last_known_leader(leader);
         self.write_assignment(&mut record);
@@ -199,100 +212,114 @@ impl<'a> PartitionChange<'a> {
     }
 
     /// R3.62: a reassignment ends when those that stay are in sync, so far as that matters.
-    fn complete_reassignment(&mut self) {
-        if self.adding.is_empty() && self.removing.is_empty() {
+    fn maybe_complete_reassignment(&mut self) {
+        if self.adding_replicas.is_empty() && self.removing_replicas.is_empty() {
             return;
         }
-        let stays = |id: &BrokerId| !self.removing.contains(id);
-        let in_sync: Vec<BrokerId> = self.in_sync.iter().copied().filter(stays).collect();
+        let stays = |id: &BrokerId| !self.removing_replicas.contains(id);
+        let isr: Vec<BrokerId> = self.isr.iter().copied().filter(stays).collect();
         let replicas: Vec<BrokerId> = self.replicas.iter().copied().filter(stays).collect();
-        let has = |ids: &[BrokerId]| ids.iter().all(|id| in_sync.contains(id));
-        let shrinks = self.adding.len() < self.removing.len();
-        if mutants::is_selected(Mutant::ReassignedBeforeInSync) && !has(&self.adding) {
-            self.in_sync = replicas;
-            return self.complete_reassignment();
+        let all_in_isr = |ids: &[BrokerId]| ids.iter().all(|id| isr.contains(id));
+        let shrinks = self.adding_replicas.len() < self.removing_replicas.len();
+        if mutants::is_selected(Mutant::ReassignedBeforeInSync) && !all_in_isr(&self.adding_replicas) {
+            self.isr = replicas;
+            return self.maybe_complete_reassignment();
         }
-        if in_sync.is_empty() || replicas.is_empty() || !has(&self.adding) || (shrinks && !has(&replicas)) {
+        if isr.is_empty()
+            || replicas.is_empty()
+            || !all_in_isr(&self.adding_replicas)
+            || (shrinks && !all_in_isr(&replicas))
+        {
             return;
         }
-        self.in_sync = in_sync;
+        self.isr = isr;
         self.replicas = replicas;
-        self.adding.clear();
-        self.removing.clear();
+        self.adding_replicas.clear();
+        self.removing_replicas.clear();
     }
 
     /// R3.30, held within the replicas.
-    fn recompute_eligible(&mut self) {
-        if !self.eligible_served {
+    fn recompute_elr(&mut self) {
+        if !self.elr_enabled {
             return;
         }
-        if self.has_enough_in_sync() {
-            self.eligible.clear();
+        if self.has_min_isr() {
+            self.elr.clear();
             return;
         }
-        let had_everything = |id: &BrokerId| self.before.elr.contains(id) || self.before.isr.contains(id);
-        let still = |id: &BrokerId| !self.in_sync.contains(id) && self.movement.unclean != Some(*id);
+        let was_in_isr_or_elr = |id: &BrokerId| self.before.elr.contains(id) || self.before.isr.contains(id);
+        let is_candidate =
+            |id: &BrokerId| !self.isr.contains(id) && self.overrides.unclean_shutdown != Some(*id);
         let replicas = self.replicas.iter().copied();
-        self.eligible = replicas.filter(|id| had_everything(id) && still(id)).collect();
+        self.elr = replicas
+            .filter(|id| was_in_isr_or_elr(id) && is_candidate(id))
+            .collect();
     }
 
     /// Whether more may be committed than the eligible replicas hold.
-    fn has_enough_in_sync(&self) -> bool {
-        self.in_sync.len()
+    fn has_min_isr(&self) -> bool {
+        self.isr.len()
             >= self
-                .rules
-                .min_in_sync
-                .min(self.replicas.len() - self.adding.len())
+                .config
+                .min_isr
+                .min(self.replicas.len() - self.adding_replicas.len())
     }
 
     /// R3.11, R3.12.
-    fn is_acceptable(&self, id: BrokerId) -> bool {
-        let Movement {
-            arriving,
+    fn is_acceptable_leader(&self, id: BrokerId) -> bool {
+        let BrokerOverrides {
+            unfencing,
             leaving,
-            unclean,
-        } = self.movement;
+            unclean_shutdown: unclean,
+        } = self.overrides;
         if leaving == Some(id) || unclean == Some(id) {
             return false;
         }
         let Some(broker) = self.image.brokers.get(&id) else {
             return false;
         };
-        let moved = self.placed.iter().find(|(replica, _)| *replica == id);
+        let moved = self.new_directories.iter().find(|(replica, _)| *replica == id);
         let has_moved_online = moved.is_some_and(|(_, directory)| broker.directories.contains(directory));
         let is_online =
             self.image.is_replica_online(self.before, id) || (has_moved_online && self.emptied != Some(id));
-        (arriving == Some(id) || broker.is_active()) && is_online
+        (unfencing == Some(id) || broker.is_active()) && is_online
     }
 
-    fn is_valid(&self, id: BrokerId) -> bool {
-        let trusted = self.in_sync.contains(&id)
-            || (self.in_sync.is_empty() && self.eligible.contains(&id))
+    fn is_valid_leader(&self, id: BrokerId) -> bool {
+        let trusted = self.isr.contains(&id)
+            || (self.isr.is_empty() && self.elr.contains(&id))
             || mutants::is_selected(Mutant::ElectedOutsideInSync);
-        trusted && self.is_acceptable(id)
+        trusted && self.is_acceptable_leader(id)
     }
 
     /// R3.13–R3.15 and the table above them.
-    fn elect(&self) -> Elected {
-        let current = self.before.leader.filter(|id| self.is_valid(*id));
-        let preferred = self.replicas.first().copied().filter(|id| self.is_valid(*id));
-        let any = self.replicas.iter().copied().find(|id| self.is_valid(*id));
+    fn elect_leader(&self) -> ElectionResult {
+        let current = self.before.leader.filter(|id| self.is_valid_leader(*id));
+        let preferred = self
+            .replicas
+            .first()
+            .copied()
+            .filter(|id| self.is_valid_leader(*id));
+        let any = self.replicas.iter().copied().find(|id| self.is_valid_leader(*id));
         let clean = match self.election {
             Election::Any => current.or(any),
             Election::Preferred => preferred.or(current).or(any),
         };
         if let Some(leader) = clean {
-            return Elected::Clean(leader);
+            return ElectionResult::Clean(leader);
         }
-        self.elect_uncleanly().map_or(Elected::Nobody, Elected::Uncleanly)
+        self.elect_unclean_leader()
+            .map_or(ElectionResult::NoLeader, ElectionResult::Unclean)
     }
 
-    fn elect_uncleanly(&self) -> Option<BrokerId> {
-        let last_known = self.electable_last_known();
-        if last_known.is_none() && (self.election, self.rules.unclean) != (Election::Any, Unclean::Allowed) {
+    fn elect_unclean_leader(&self) -> Option<BrokerId> {
+        let last_known = self.electable_last_known_leader();
+        if last_known.is_none()
+            && (self.election, self.config.unclean) != (Election::Any, UncleanPolicy::Allowed)
+        {
             return None;
         }
-        let can_lead = |id: &BrokerId| self.replicas.contains(id) && self.is_acceptable(*id);
+        let can_lead = |id: &BrokerId| self.replicas.contains(id) && self.is_acceptable_leader(*id);
         if let Some(ranking) = &self.ranking {
             return ranking.iter().copied().find(can_lead);
         }
@@ -301,35 +328,35 @@ impl<'a> PartitionChange<'a> {
         only.filter(|_| only == last_known || self.replicas.len() == 1)
     }
 
-    fn electable_last_known(&self) -> Option<BrokerId> {
-        if !self.eligible_served || !self.in_sync.is_empty() || !self.eligible.is_empty() {
+    fn electable_last_known_leader(&self) -> Option<BrokerId> {
+        if !self.elr_enabled || !self.isr.is_empty() || !self.elr.is_empty() {
             return None;
         }
         let known = self.before.last_known_leader;
-        known.filter(|id| self.replicas.contains(id) && self.is_acceptable(*id))
+        known.filter(|id| self.replicas.contains(id) && self.is_acceptable_leader(*id))
     }
 
     /// What an election means for the in-sync and eligible sets.
-    fn seat(&mut self, elected: Elected) {
+    fn apply_election(&mut self, elected: ElectionResult) {
         match elected {
-            Elected::Clean(leader) if !self.in_sync.contains(&leader) => {
-                self.in_sync = vec![leader];
-                self.eligible.retain(|id| *id != leader);
+            ElectionResult::Clean(leader) if !self.isr.contains(&leader) => {
+                self.isr = vec![leader];
+                self.elr.retain(|id| *id != leader);
                 // The minimum may be lower than it was when they became eligible.
-                if self.has_enough_in_sync() {
-                    self.eligible.clear();
+                if self.has_min_isr() {
+                    self.elr.clear();
                 }
             }
-            Elected::Uncleanly(leader) => {
-                self.in_sync = vec![leader];
-                self.eligible.clear();
+            ElectionResult::Unclean(leader) => {
+                self.isr = vec![leader];
+                self.elr.clear();
                 self.recovery = LeaderRecovery::Recovering;
             }
-            Elected::Clean(_) | Elected::Nobody => {}
+            ElectionResult::Clean(_) | ElectionResult::NoLeader => {}
         }
     }
 
-    fn drops_a_replica(&self) -> bool {
+    fn removes_replica(&self) -> bool {
         self.before.replicas.iter().any(|id| !self.replicas.contains(id))
     }
 
@@ -341,7 +368,7 @@ impl<'a> PartitionChange<'a> {
         match (leader, before) {
             (Some(_), Some(_)) => Some(None),
             (None, Some(known)) => is_empty(known).then_some(None),
-            (None, None) if self.eligible_served => {
+            (None, None) if self.elr_enabled => {
                 let led = self.before.leader.filter(|id| !is_empty(*id));
                 led.map(Some)
             }
@@ -351,7 +378,7 @@ impl<'a> PartitionChange<'a> {
 
     fn write_assignment(&self, record: &mut PartitionChanged) {
         let directory_of = |id: &BrokerId| {
-            let placed = self.placed.iter().find(|(replica, _)| replica == id);
+            let placed = self.new_directories.iter().find(|(replica, _)| replica == id);
             let directory = placed
                 .map(|(_, directory)| *directory)
                 .or_else(|| self.before.directory_on(*id));
@@ -362,8 +389,9 @@ impl<'a> PartitionChange<'a> {
         if self.replicas != self.before.replicas {
             record.replicas = Some(self.replicas.clone());
         }
-        record.adding_replicas = (self.adding != self.before.adding_replicas).then(|| self.adding.clone());
+        record.adding_replicas =
+            (self.adding_replicas != self.before.adding_replicas).then(|| self.adding_replicas.clone());
         record.removing_replicas =
-            (self.removing != self.before.removing_replicas).then(|| self.removing.clone());
+            (self.removing_replicas != self.before.removing_replicas).then(|| self.removing_replicas.clone());
     }
 }

@@ -4,10 +4,10 @@ use ids::PartitionId;
 use metadata::image::Image;
 use metadata::record::Record;
 
-use super::election::{Election, PartitionChange};
+use super::election::{Election, PartitionChangeBuilder};
 use crate::command::Reply;
-use crate::decision::{Decision, View};
-use crate::rules::TopicRules;
+use crate::decision::{Decision, DecisionContext};
+use crate::rules::ElectionConfigCache;
 use crate::settings::Settings;
 
 /// Leaders elected by one command.
@@ -15,17 +15,17 @@ pub(crate) const ELECTIONS_MAX: usize = 1000;
 
 /// Elects them where another replica leads, at most [`ELECTIONS_MAX`].
 #[must_use]
-pub fn elect(view: &View<'_>) -> Decision {
+pub fn elect(context: &DecisionContext<'_>) -> Decision {
     Decision {
-        records: elections(view.image, view.settings),
-        ..Decision::of(Reply::Done)
+        records: election_records(context.image, context.settings),
+        ..Decision::new(Reply::Done)
             .splittable()
-            .because("leadership goes back to preferred replicas")
+            .with_reason("leadership goes back to preferred replicas")
     }
 }
 
-fn elections(image: &Image, settings: &Settings) -> Vec<Record> {
-    let mut rules = TopicRules::of(image, settings);
+fn election_records(image: &Image, settings: &Settings) -> Vec<Record> {
+    let mut config = ElectionConfigCache::new(image, settings);
     let mut records = Vec::new();
     for topic in image.topics.values() {
         for (index, partition) in &topic.partitions {
@@ -39,9 +39,9 @@ fn elections(image: &Image, settings: &Settings) -> Vec<Record> {
                 topic: topic.id,
                 index: *index,
             };
-            let change = PartitionChange::of(id, partition, image, rules.election(topic))
-                .electing(Election::Preferred)
-                .record();
+            let change = PartitionChangeBuilder::new(id, partition, image, config.for_topic(topic))
+                .with_election(Election::Preferred)
+                .build();
             records.extend(change.map(Record::PartitionChanged));
         }
     }

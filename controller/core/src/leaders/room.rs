@@ -8,29 +8,34 @@ use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::{PartitionChanged, Record};
 
-use super::election::{Movement, PartitionChange};
-use crate::liveness::Liveness;
-use crate::rules::{ElectionRules, TopicRules};
+use super::election::{BrokerOverrides, PartitionChangeBuilder};
+use crate::liveness::BrokerLiveness;
+use crate::rules::{ElectionConfig, ElectionConfigCache};
 use crate::settings::Settings;
 
 /// Takes a broker out of the in-sync sets that can do without its full disks; others lead there.
 #[must_use]
-pub fn leave(image: &Image, settings: &Settings, liveness: &Liveness, broker: BrokerId) -> Vec<Record> {
-    let mut rules = TopicRules::of(image, settings);
+pub fn remove_from_isrs(
+    image: &Image,
+    settings: &Settings,
+    liveness: &BrokerLiveness,
+    broker: BrokerId,
+) -> Vec<Record> {
+    let mut config = ElectionConfigCache::new(image, settings);
     let mut change = |id: PartitionId| -> Option<PartitionChanged> {
         let topic = image.topics.get(&id.topic)?;
         let partition = topic.partitions.get(&id.index)?;
-        let rules = rules.election(topic);
-        if !is_in_the_way(image, liveness, rules, partition, &partition.isr, broker) {
+        let config = config.for_topic(topic);
+        if !should_leave_isr(image, liveness, config, partition, &partition.isr, broker) {
             return None;
         }
-        let leaving = Movement {
+        let leaving = BrokerOverrides {
             leaving: Some(broker),
-            ..Movement::default()
+            ..BrokerOverrides::default()
         };
-        PartitionChange::of(id, partition, image, rules)
-            .moving(leaving)
-            .record()
+        PartitionChangeBuilder::new(id, partition, image, config)
+            .with_overrides(leaving)
+            .build()
     };
     let partitions = image.lookup().with_isr_member(broker);
     partitions
@@ -40,12 +45,12 @@ pub fn leave(image: &Image, settings: &Settings, liveness: &Liveness, broker: Br
 }
 
 /// Whether a replica has no room, and enough of `in_sync` have.
-pub(super) fn is_in_the_way(
+pub(super) fn should_leave_isr(
     image: &Image,
-    liveness: &Liveness,
-    rules: ElectionRules,
+    liveness: &BrokerLiveness,
+    config: ElectionConfig,
     partition: &Partition,
-    in_sync: &[BrokerId],
+    isr: &[BrokerId],
     broker: BrokerId,
 ) -> bool {
     let is_full = |id: BrokerId| is_full(image, liveness, partition, id);
@@ -53,11 +58,11 @@ pub(super) fn is_in_the_way(
         let is_active = image.brokers.get(&id).is_some_and(|broker| broker.is_active());
         is_active && image.is_replica_online(partition, id) && !is_full(id)
     };
-    let others = || in_sync.iter().filter(|id| **id != broker && can_write(**id));
-    is_full(broker) && rules.min_in_sync.max(1) <= others().count()
+    let others = || isr.iter().filter(|id| **id != broker && can_write(**id));
+    is_full(broker) && config.min_isr.max(1) <= others().count()
 }
 
-fn is_full(image: &Image, liveness: &Liveness, partition: &Partition, id: BrokerId) -> bool {
+fn is_full(image: &Image, liveness: &BrokerLiveness, partition: &Partition, id: BrokerId) -> bool {
     let Some(broker) = image.brokers.get(&id) else {
         return false;
     };
@@ -65,7 +70,7 @@ fn is_full(image: &Image, liveness: &Liveness, partition: &Partition, id: Broker
     if full.is_empty() {
         return false;
     }
-    let lies_there = partition.directory_on(id).is_some_and(|it| full.contains(&it));
+    let is_in_directory = partition.directory_on(id).is_some_and(|it| full.contains(&it));
     // Nobody here may know where it lies.
-    lies_there || broker.directories.iter().all(|it| full.contains(it))
+    is_in_directory || broker.directories.iter().all(|it| full.contains(it))
 }

@@ -7,17 +7,17 @@ use metadata::image::{Image, LogReport};
 
 /// By broker, of one incarnation each.
 #[derive(Clone, Debug, Default)]
-pub struct Logs(BTreeMap<BrokerId, (BrokerEpoch, BTreeMap<PartitionId, LogReport>)>);
+pub struct LogReports(BTreeMap<BrokerId, (BrokerEpoch, BTreeMap<PartitionId, LogReport>)>);
 
-impl Logs {
+impl LogReports {
     /// Every heartbeat says all that its broker has to say.
-    pub fn note(&mut self, broker: BrokerId, epoch: BrokerEpoch, reports: &[(PartitionId, LogReport)]) {
+    pub fn record(&mut self, broker: BrokerId, epoch: BrokerEpoch, reports: &[(PartitionId, LogReport)]) {
         self.0.insert(broker, (epoch, reports.iter().copied().collect()));
     }
 
     /// What the registered process of a broker said last of a partition.
     #[must_use]
-    pub fn of(&self, image: &Image, broker: BrokerId, partition: PartitionId) -> Option<LogReport> {
+    pub fn get(&self, image: &Image, broker: BrokerId, partition: PartitionId) -> Option<LogReport> {
         let (epoch, reports) = self.0.get(&broker)?;
         let is_registered = image.brokers.get(&broker).is_some_and(|it| it.epoch == *epoch);
         reports.get(&partition).copied().filter(|_| is_registered)

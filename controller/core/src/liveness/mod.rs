@@ -16,26 +16,27 @@ use metadata::image::Image;
 
 use crate::command::Heartbeat;
 use crate::settings::Settings;
-use grace::Breaks;
-use session::{Line, Session};
-use witnesses::Hearing;
+use grace::DisconnectTracker;
+use session::{BrokerSession, StreamState};
+use witnesses::WitnessReports;
 
-pub use logs::Logs;
-pub use session::{FenceCause, Lapse, StreamEnd, StreamId};
+pub use logs::LogReports;
+pub use session::{ExpiredSession, FenceCause, StreamEnd, StreamId};
 
 /// Sessions of brokers, keyed by broker and epoch (R1.8).
 #[derive(Clone, Debug, Default)]
-pub struct Liveness {
-    sessions: BTreeMap<BrokerId, Session>,
+#[doc(alias = "BrokerHeartbeatManager")]
+pub struct BrokerLiveness {
+    sessions: BTreeMap<BrokerId, BrokerSession>,
     streams: BTreeMap<StreamId, (BrokerId, BrokerEpoch)>,
-    breaks: Breaks,
+    disconnects: DisconnectTracker,
     /// Where logs end.
-    pub logs: Logs,
+    pub log_reports: LogReports,
 }
 
 /// Whether somebody holds a broker id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Hold {
+pub enum IdOwnership {
     /// No live session, or its holder took leave.
     Free,
     /// The session is not over, yet its stream broke, or it never came to this controller and had the time to.
@@ -44,11 +45,11 @@ pub enum Hold {
     Live,
 }
 
-impl Liveness {
+impl BrokerLiveness {
     /// The state of a controller that just became active: every unfenced broker has a full fresh session, nobody has
     /// reported anything (R1.33).
     #[must_use]
-    pub fn fresh(image: &Image, now: Moment) -> Self {
+    pub fn on_activation(image: &Image, now: Moment) -> Self {
         let mut liveness = Self::default();
         liveness.ensure_sessions(image, now);
         liveness
@@ -58,9 +59,9 @@ impl Liveness {
     pub fn ensure_sessions(&mut self, image: &Image, now: Moment) {
         for (id, broker) in image.brokers.iter().filter(|(_, broker)| !broker.fenced) {
             if self.session(*id, broker.epoch).is_none() {
-                let session = Session {
-                    line: Line::Awaited,
-                    ..Session::new(broker.epoch, now)
+                let session = BrokerSession {
+                    stream_state: StreamState::AwaitingReconnect,
+                    ..BrokerSession::new(broker.epoch, now)
                 };
                 self.sessions.insert(*id, session);
             }
@@ -68,7 +69,7 @@ impl Liveness {
     }
 
     /// A heartbeat arrived.
-    pub fn observe(
+    pub fn record_heartbeat(
         &mut self,
         broker: BrokerId,
         epoch: BrokerEpoch,
@@ -78,27 +79,30 @@ impl Liveness {
         let session = self
             .sessions
             .entry(broker)
-            .or_insert(Session::new(epoch, arrived));
+            .or_insert(BrokerSession::new(epoch, arrived));
         if session.epoch > epoch {
             return;
         }
         if session.epoch < epoch {
-            *session = Session::new(epoch, arrived);
+            *session = BrokerSession::new(epoch, arrived);
         }
         session.last_contact = session.last_contact.max(arrived);
         session.applied_end = applied_end.or(session.applied_end);
-        (session.excused, session.is_spared) = (Duration::ZERO, false);
-        if matches!(session.line, Line::Goodbye | Line::Awaited) {
-            session.line = Line::Unknown;
+        (session.excused_delay, session.ignores_witnesses) = (Duration::ZERO, false);
+        if matches!(
+            session.stream_state,
+            StreamState::Goodbye | StreamState::AwaitingReconnect
+        ) {
+            session.stream_state = StreamState::Unknown;
         }
     }
 
     /// What a heartbeat says of the disks of its broker, and of other brokers.
-    pub fn note_news(&mut self, heartbeat: &Heartbeat) {
+    pub fn record_reports(&mut self, heartbeat: &Heartbeat) {
         let session = self.sessions.get_mut(&heartbeat.broker);
         if let Some(session) = session.filter(|it| it.epoch == heartbeat.epoch) {
-            session.full.clone_from(&heartbeat.full_directories);
-            session.testimony.clone_from(&heartbeat.testimony);
+            session.full_directories.clone_from(&heartbeat.full_directories);
+            session.witness_reports.clone_from(&heartbeat.witness_reports);
         }
     }
 
@@ -106,19 +110,20 @@ impl Liveness {
     #[must_use]
     pub fn full_directories(&self, broker: BrokerId, epoch: BrokerEpoch) -> &[DirectoryId] {
         self.session(broker, epoch)
-            .map_or(&[], |session| session.full.as_slice())
+            .map_or(&[], |session| session.full_directories.as_slice())
     }
 
     /// Something of this incarnation came on a stream. The newest stream counts: brokers open the next one before
     /// they close the last.
-    pub fn heard_on(&mut self, stream: StreamId, broker: BrokerId, epoch: BrokerEpoch, arrived: Moment) {
+    pub fn bind_stream(&mut self, stream: StreamId, broker: BrokerId, epoch: BrokerEpoch, arrived: Moment) {
         self.streams.insert(stream, (broker, epoch));
         let Some(session) = self.sessions.get_mut(&broker).filter(|it| it.epoch == epoch) else {
             return;
         };
-        let is_same = matches!(session.line, Line::Open { stream: known, .. } if known == stream);
+        let is_same =
+            matches!(session.stream_state, StreamState::Open { stream: known, .. } if known == stream);
         if !is_same {
-            session.line = Line::Open {
+            session.stream_state = StreamState::Open {
                 stream,
                 since: arrived,
             };
@@ -133,18 +138,18 @@ impl Liveness {
         let Some(session) = self.sessions.get_mut(&broker).filter(|it| it.epoch == epoch) else {
             return;
         };
-        let Line::Open { stream: known, since } = session.line else {
+        let StreamState::Open { stream: known, since } = session.stream_state else {
             return;
         };
         if known != stream {
             return;
         }
-        session.line = match end {
-            StreamEnd::Goodbye => Line::Goodbye,
-            StreamEnd::ClosedHere => Line::Unknown,
+        session.stream_state = match end {
+            StreamEnd::Goodbye => StreamState::Goodbye,
+            StreamEnd::ClosedLocally => StreamState::Unknown,
             StreamEnd::Broken => {
-                self.breaks.note(broker, now);
-                Line::Broken {
+                self.disconnects.record(broker, now);
+                StreamState::Broken {
                     at: now,
                     opened: since,
                 }
@@ -158,20 +163,28 @@ impl Liveness {
     /// broken stream to come back to it; one that is not heard by then is in no better place than one whose stream
     /// broke here. Without the grace a second process could take the id of one that is on its way.
     #[must_use]
-    pub fn hold(&self, broker: BrokerId, epoch: BrokerEpoch, now: Moment, settings: &Settings) -> Hold {
+    pub fn id_ownership(
+        &self,
+        broker: BrokerId,
+        epoch: BrokerEpoch,
+        now: Moment,
+        settings: &Settings,
+    ) -> IdOwnership {
         let Some(session) = self.session(broker, epoch) else {
-            return Hold::Free;
+            return IdOwnership::Free;
         };
-        let silent = now.since(session.last_contact);
-        if silent > settings.session_timeout {
-            return Hold::Free;
+        let since_contact = now.since(session.last_contact);
+        if since_contact > settings.session_timeout {
+            return IdOwnership::Free;
         }
-        match session.line {
-            Line::Goodbye => Hold::Free,
-            Line::Awaited if silent >= settings.disconnect_grace => Hold::StreamBroken,
-            Line::Awaited => Hold::Live,
-            Line::Broken { .. } | Line::BrokenAndWaitedFor { .. } => Hold::StreamBroken,
-            Line::Unknown | Line::Open { .. } => Hold::Live,
+        match session.stream_state {
+            StreamState::Goodbye => IdOwnership::Free,
+            StreamState::AwaitingReconnect if since_contact >= settings.disconnect_grace => {
+                IdOwnership::StreamBroken
+            }
+            StreamState::AwaitingReconnect => IdOwnership::Live,
+            StreamState::Broken { .. } | StreamState::BrokenPastGrace { .. } => IdOwnership::StreamBroken,
+            StreamState::Unknown | StreamState::Open { .. } => IdOwnership::Live,
         }
     }
 
@@ -183,7 +196,7 @@ impl Liveness {
     }
 
     /// Forgets shutdowns that began with batches that never came to be.
-    pub fn forget_shutdowns_past(&mut self, committed_end: MetadataOffset) {
+    pub fn clear_shutdowns_past(&mut self, committed_end: MetadataOffset) {
         for session in self.sessions.values_mut() {
             session.shutdown_end = session.shutdown_end.filter(|end| *end <= committed_end);
         }
@@ -212,112 +225,114 @@ impl Liveness {
     }
 
     /// The session is over: the broker was fenced, replaced or removed.
-    pub fn end(&mut self, broker: BrokerId) {
+    pub fn remove_session(&mut self, broker: BrokerId) {
         self.sessions.remove(&broker);
     }
 
     /// The driver did not run for a while. What it could not hear in that time does not count as silence.
     pub fn driver_lagged(&mut self, lag: Duration, now: Moment) {
-        self.breaks.driver_lagged(now);
+        self.disconnects.driver_lagged(now);
         for session in self.sessions.values_mut() {
             session.last_contact = session.last_contact.after(lag).min(now);
         }
     }
 
     /// The controller kept answers waiting for a while, and a broker asks one question at a time.
-    pub fn answers_were_held(&mut self, time: Duration) {
+    pub fn excuse_delay(&mut self, time: Duration) {
         for session in self.sessions.values_mut() {
-            session.excused += time;
+            session.excused_delay += time;
         }
     }
 
     /// Brokers in service against which something speaks, if not enough yet.
     #[must_use]
-    pub fn doubted(&self, image: &Image, settings: &Settings, now: Moment) -> Vec<BrokerId> {
-        let hearing = Hearing::of(&self.sessions, image, settings, now);
-        let is_doubted = |id: BrokerId, session: &Session| {
+    pub fn suspected_brokers(&self, image: &Image, settings: &Settings, now: Moment) -> Vec<BrokerId> {
+        let reports = WitnessReports::collect(&self.sessions, image, settings, now);
+        let is_suspected = |id: BrokerId, session: &BrokerSession| {
             let is_broken = matches!(
-                session.line,
-                Line::Broken { .. } | Line::BrokenAndWaitedFor { .. }
+                session.stream_state,
+                StreamState::Broken { .. } | StreamState::BrokenPastGrace { .. }
             );
-            session.is_in_service(id, image) && (is_broken || hearing.is_doubted(id))
+            session.is_unfenced(id, image) && (is_broken || reports.is_suspected(id))
         };
-        let doubted = self
+        let suspected = self
             .sessions
             .iter()
-            .filter(|(id, session)| is_doubted(**id, session));
-        doubted.map(|(id, _)| *id).collect()
+            .filter(|(id, session)| is_suspected(**id, session));
+        suspected.map(|(id, _)| *id).collect()
     }
 
     /// Brokers that must be fenced now, the most silent first; brokers that are fenced already only lose their
     /// session (R1.30, R1.31).
-    pub fn sweep(&mut self, image: &Image, settings: &Settings, now: Moment) -> Vec<Lapse> {
-        self.breaks.forget_old(now);
-        let mut lapses: Vec<Lapse> = self
+    pub fn find_expired(&mut self, image: &Image, settings: &Settings, now: Moment) -> Vec<ExpiredSession> {
+        self.disconnects.prune(now);
+        let mut expired_sessions: Vec<ExpiredSession> = self
             .sessions
             .iter()
             .filter(|(_, session)| now.since(session.last_contact) > settings.session_timeout)
-            .map(|(id, session)| session.lapse(*id, now, FenceCause::SessionLapsed))
+            .map(|(id, session)| session.to_expired(*id, now, FenceCause::SessionLapsed))
             .collect();
-        let hearing = Hearing::of(&self.sessions, image, settings, now);
-        lapses.extend(self.broken_past_grace(&hearing, image, settings, now));
-        lapses.extend(self.took_leave(settings, now));
+        let reports = WitnessReports::collect(&self.sessions, image, settings, now);
+        expired_sessions.extend(self.expired_disconnects(&reports, image, settings, now));
+        expired_sessions.extend(self.closed_sessions(settings, now));
         // One at a time: what its fence costs is judged on what the one before has left.
-        if lapses.is_empty() {
-            lapses.extend(hearing.next_gone(&mut self.sessions, image, settings, now));
+        if expired_sessions.is_empty() {
+            expired_sessions.extend(reports.next_to_fence(&mut self.sessions, image, settings, now));
         }
-        let is_unfenced = |lapse: &Lapse| {
-            let registration = image.brokers.get(&lapse.broker);
-            registration.is_some_and(|broker| broker.epoch == lapse.epoch && !broker.fenced)
+        let is_unfenced = |expired: &ExpiredSession| {
+            let registration = image.brokers.get(&expired.broker);
+            registration.is_some_and(|broker| broker.epoch == expired.epoch && !broker.fenced)
         };
-        for lapse in &lapses {
-            if !is_unfenced(lapse) {
-                self.sessions.remove(&lapse.broker);
+        for expired in &expired_sessions {
+            if !is_unfenced(expired) {
+                self.sessions.remove(&expired.broker);
             }
         }
-        lapses.retain(is_unfenced);
-        lapses.sort_by_key(|lapse| (std::cmp::Reverse(lapse.silent), lapse.broker));
-        lapses
+        expired_sessions.retain(is_unfenced);
+        expired_sessions.sort_by_key(|expired| (std::cmp::Reverse(expired.unresponsive_for), expired.broker));
+        expired_sessions
     }
 
-    fn broken_past_grace(
+    fn expired_disconnects(
         &mut self,
-        hearing: &Hearing,
+        reports: &WitnessReports,
         image: &Image,
         settings: &Settings,
         now: Moment,
-    ) -> Vec<Lapse> {
-        let mut lapses = Vec::new();
+    ) -> Vec<ExpiredSession> {
+        let mut expired_sessions = Vec::new();
         for (id, session) in &mut self.sessions {
-            let Line::Broken { at, .. } = session.line else {
+            let StreamState::Broken { at, .. } = session.stream_state else {
                 continue;
             };
-            let silent = now.since(session.last_contact);
-            if now.since(at) < settings.disconnect_grace || silent > settings.session_timeout {
+            let since_contact = now.since(session.last_contact);
+            if now.since(at) < settings.disconnect_grace || since_contact > settings.session_timeout {
                 continue;
             }
-            if !hearing.denies_crash(*id) && self.breaks.justify(*id, session, image, settings, now) {
-                lapses.push(session.lapse(*id, now, FenceCause::StreamBroken));
-                self.breaks.note_fenced(*id, now);
+            if !reports.contradicts_crash(*id)
+                && self.disconnects.should_fence(*id, session, image, settings, now)
+            {
+                expired_sessions.push(session.to_expired(*id, now, FenceCause::StreamBroken));
+                self.disconnects.record_fenced(*id, now);
             } else {
-                session.line = Line::BrokenAndWaitedFor { at };
+                session.stream_state = StreamState::BrokenPastGrace { at };
             }
         }
-        lapses
+        expired_sessions
     }
 
     /// A broker that was let go is fenced when it takes leave. One that was not will not be heard again either: its
     /// disks failed, its controlled shutdown took too long.
-    fn took_leave(&self, settings: &Settings, now: Moment) -> Vec<Lapse> {
-        let live = |session: &Session| now.since(session.last_contact) <= settings.session_timeout;
+    fn closed_sessions(&self, settings: &Settings, now: Moment) -> Vec<ExpiredSession> {
+        let live = |session: &BrokerSession| now.since(session.last_contact) <= settings.session_timeout;
         self.sessions
             .iter()
-            .filter(|(_, session)| session.line == Line::Goodbye && live(session))
-            .map(|(id, session)| session.lapse(*id, now, FenceCause::TookLeave))
+            .filter(|(_, session)| session.stream_state == StreamState::Goodbye && live(session))
+            .map(|(id, session)| session.to_expired(*id, now, FenceCause::TookLeave))
             .collect()
     }
 
-    fn session(&self, broker: BrokerId, epoch: BrokerEpoch) -> Option<&Session> {
+    fn session(&self, broker: BrokerId, epoch: BrokerEpoch) -> Option<&BrokerSession> {
         self.sessions
             .get(&broker)
             .filter(|session| session.epoch == epoch)

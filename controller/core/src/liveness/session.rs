@@ -18,7 +18,7 @@ pub enum StreamEnd {
     /// The other side vanished.
     Broken,
     /// This side closed it.
-    ClosedHere,
+    ClosedLocally,
 }
 
 /// Why a broker that is not heard any more was fenced.
@@ -61,20 +61,20 @@ impl FenceCause {
 
 /// A broker that must be fenced.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lapse {
+pub struct ExpiredSession {
     /// Which.
     pub broker: BrokerId,
     /// Its incarnation.
     pub epoch: BrokerEpoch,
     /// How long it was silent.
-    pub silent: Duration,
+    pub unresponsive_for: Duration,
     /// Why it is given up.
     pub cause: FenceCause,
     /// On whose word, if on that of other brokers.
     pub witnesses: Vec<BrokerId>,
 }
 
-impl Lapse {
+impl ExpiredSession {
     /// Why, for people.
     #[must_use]
     pub fn evidence(&self) -> String {
@@ -98,29 +98,29 @@ impl Lapse {
 
 /// What is known of one incarnation.
 #[derive(Clone, Debug)]
-pub(super) struct Session {
+pub(super) struct BrokerSession {
     pub(super) epoch: BrokerEpoch,
     pub(super) last_contact: Moment,
     /// Every record below is applied there (R1.11).
     pub(super) applied_end: Option<MetadataOffset>,
     /// Set while it shuts down: the end of the batch that began it (R1.25).
     pub(super) shutdown_end: Option<MetadataOffset>,
-    pub(super) line: Line,
+    pub(super) stream_state: StreamState,
     /// Its log directories that have no room, as it said last.
-    pub(super) full: Vec<DirectoryId>,
+    pub(super) full_directories: Vec<DirectoryId>,
     /// What it sees of other brokers, as it said last.
-    pub(super) testimony: Vec<WitnessReport>,
+    pub(super) witness_reports: Vec<WitnessReport>,
     /// For so long since the last contact the controller kept answers waiting.
-    pub(super) excused: Duration,
+    pub(super) excused_delay: Duration,
     /// Witnesses are not listened to until it is heard again: fencing it early could lose records.
-    pub(super) is_spared: bool,
+    pub(super) ignores_witnesses: bool,
 }
 
 /// The session stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Line {
+pub(super) enum StreamState {
     /// The session is older than this node's part in it, and nothing of it was heard here yet.
-    Awaited,
+    AwaitingReconnect,
     /// None was seen, or nothing follows from it any more: only contacts count.
     Unknown,
     Open {
@@ -133,39 +133,39 @@ pub(super) enum Line {
         opened: Moment,
     },
     /// Nothing follows from the break alone.
-    BrokenAndWaitedFor {
+    BrokenPastGrace {
         at: Moment,
     },
     /// The broker took leave.
     Goodbye,
 }
 
-impl Session {
+impl BrokerSession {
     pub(super) fn new(epoch: BrokerEpoch, now: Moment) -> Self {
         Self {
             epoch,
             last_contact: now,
             applied_end: None,
             shutdown_end: None,
-            line: Line::Unknown,
-            full: Vec::new(),
-            testimony: Vec::new(),
-            excused: Duration::ZERO,
-            is_spared: false,
+            stream_state: StreamState::Unknown,
+            full_directories: Vec::new(),
+            witness_reports: Vec::new(),
+            excused_delay: Duration::ZERO,
+            ignores_witnesses: false,
         }
     }
 
     /// Whether it is the session of the registered process of a broker that is not fenced.
-    pub(super) fn is_in_service(&self, broker: BrokerId, image: &Image) -> bool {
+    pub(super) fn is_unfenced(&self, broker: BrokerId, image: &Image) -> bool {
         let registration = image.brokers.get(&broker);
         registration.is_some_and(|it| it.epoch == self.epoch && !it.fenced)
     }
 
-    pub(super) fn lapse(&self, broker: BrokerId, now: Moment, cause: FenceCause) -> Lapse {
-        Lapse {
+    pub(super) fn to_expired(&self, broker: BrokerId, now: Moment, cause: FenceCause) -> ExpiredSession {
+        ExpiredSession {
             broker,
             epoch: self.epoch,
-            silent: now.since(self.last_contact),
+            unresponsive_for: now.since(self.last_contact),
             cause,
             witnesses: Vec::new(),
         }

@@ -14,9 +14,9 @@ use ids::{BrokerId, Moment};
 use metadata::image::Image;
 use metadata::testimony::{FailureKind, Suspicion};
 
-use super::session::{FenceCause, Lapse, Line, Session};
+use super::session::{BrokerSession, ExpiredSession, FenceCause, StreamState};
 use crate::mutants::{self, Mutant};
-use crate::rules::{TopicRules, Unclean};
+use crate::rules::{ElectionConfigCache, UncleanPolicy};
 use crate::settings::Settings;
 
 /// A link has two ends, and one of them may be the witness's.
@@ -26,134 +26,156 @@ const WITNESSES_MIN: usize = 2;
 const HEARTBEAT_LATE_MAX: Duration = Duration::from_millis(300);
 
 /// A new controller waits so long for one that has not come. Its witnesses have found the way by then.
-const ARRIVAL_MAX: Duration = Duration::from_millis(250);
+const RECONNECT_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// What the brokers in service say of each other now.
 #[derive(Debug, Default)]
-pub(super) struct Hearing(BTreeMap<BrokerId, Case>);
+pub(super) struct WitnessReports(BTreeMap<BrokerId, BrokerReports>);
 
 /// What is said of one broker, and by whom.
 #[derive(Debug, Default)]
-struct Case {
-    doubts: Vec<(BrokerId, Suspicion)>,
-    vouched_by: Vec<BrokerId>,
+struct BrokerReports {
+    suspicions: Vec<(BrokerId, Suspicion)>,
+    reachable_from: Vec<BrokerId>,
 }
 
-impl Hearing {
-    pub(super) fn of(
-        sessions: &BTreeMap<BrokerId, Session>,
+impl WitnessReports {
+    pub(super) fn collect(
+        sessions: &BTreeMap<BrokerId, BrokerSession>,
         image: &Image,
         settings: &Settings,
         now: Moment,
     ) -> Self {
-        let mut hearing = Self::default();
-        if settings.witnessed_silence.is_none() {
-            return hearing;
+        let mut reports = Self::default();
+        if settings.witness_silence_timeout.is_none() {
+            return reports;
         }
         let is_current = |id: BrokerId, epoch| {
             let session = sessions.get(&id);
-            session.is_some_and(|it| it.epoch == epoch && it.is_in_service(id, image))
+            session.is_some_and(|it| it.epoch == epoch && it.is_unfenced(id, image))
         };
-        for (witness, session) in sessions.iter().filter(|(id, it)| it.is_in_service(**id, image)) {
+        for (witness, session) in sessions.iter().filter(|(id, it)| it.is_unfenced(**id, image)) {
             // A doubt may be over unseen; that somebody answers holds until it is taken back.
             let is_fresh =
                 now.since(session.last_contact) <= settings.heartbeat_interval + HEARTBEAT_LATE_MAX;
-            for said in session
-                .testimony
+            for report in session
+                .witness_reports
                 .iter()
                 .filter(|it| is_current(it.broker, it.epoch))
             {
-                let case = hearing.0.entry(said.broker).or_default();
-                match said.suspicion {
-                    Some(doubt) if is_fresh => case.doubts.push((*witness, doubt)),
+                let broker_reports = reports.0.entry(report.broker).or_default();
+                match report.suspicion {
+                    Some(suspicion) if is_fresh => broker_reports.suspicions.push((*witness, suspicion)),
                     Some(_) => {}
-                    None => case.vouched_by.push(*witness),
+                    None => broker_reports.reachable_from.push(*witness),
                 }
             }
         }
-        hearing
+        reports
     }
 
     /// Whether anybody gets no answer from it.
-    pub(super) fn is_doubted(&self, broker: BrokerId) -> bool {
-        self.0.get(&broker).is_some_and(|case| !case.doubts.is_empty())
+    pub(super) fn is_suspected(&self, broker: BrokerId) -> bool {
+        self.0
+            .get(&broker)
+            .is_some_and(|broker_reports| !broker_reports.suspicions.is_empty())
     }
 
     /// Whether somebody gets answers from it. The last word of one that is gone itself does not count.
-    fn is_vouched_for(&self, broker: BrokerId) -> bool {
-        let vouched = |case: &Case| case.vouched_by.iter().any(|witness| !self.is_missed(*witness));
-        self.0.get(&broker).is_some_and(vouched) && !mutants::is_selected(Mutant::FencesOnOneWitness)
+    fn is_reachable(&self, broker: BrokerId) -> bool {
+        let is_reachable = |broker_reports: &BrokerReports| {
+            broker_reports
+                .reachable_from
+                .iter()
+                .any(|witness| !self.has_enough_suspicions(*witness))
+        };
+        self.0.get(&broker).is_some_and(is_reachable) && !mutants::is_selected(Mutant::FencesOnOneWitness)
     }
 
     /// Whether what others see does not look like a process that was killed.
-    pub(super) fn denies_crash(&self, broker: BrokerId) -> bool {
-        let is_silent = |case: &Case| {
-            case.doubts
+    pub(super) fn contradicts_crash(&self, broker: BrokerId) -> bool {
+        let is_silent = |broker_reports: &BrokerReports| {
+            broker_reports
+                .suspicions
                 .iter()
-                .any(|(_, doubt)| doubt.kind == FailureKind::Unresponsive)
+                .any(|(_, suspicion)| suspicion.kind == FailureKind::Unresponsive)
         };
-        self.is_vouched_for(broker) || self.0.get(&broker).is_some_and(is_silent)
+        self.is_reachable(broker) || self.0.get(&broker).is_some_and(is_silent)
     }
 
-    fn is_missed(&self, broker: BrokerId) -> bool {
+    fn has_enough_suspicions(&self, broker: BrokerId) -> bool {
         self.0
             .get(&broker)
-            .is_some_and(|case| case.doubts.len() >= witnesses_needed())
+            .is_some_and(|broker_reports| broker_reports.suspicions.len() >= witnesses_needed())
     }
 
     /// A broker against which the evidence is enough.
-    pub(super) fn next_gone(
+    pub(super) fn next_to_fence(
         &self,
-        sessions: &mut BTreeMap<BrokerId, Session>,
+        sessions: &mut BTreeMap<BrokerId, BrokerSession>,
         image: &Image,
         settings: &Settings,
         now: Moment,
-    ) -> Option<Lapse> {
-        let missed: Vec<_> = self.0.iter().filter(|(id, _)| self.is_missed(**id)).collect();
-        let in_service = image.brokers.values().filter(|broker| !broker.fenced).count();
-        if 2 * missed.len() >= in_service && !mutants::is_selected(Mutant::FencesOnOneWitness) {
+    ) -> Option<ExpiredSession> {
+        let suspected: Vec<_> = self
+            .0
+            .iter()
+            .filter(|(id, _)| self.has_enough_suspicions(**id))
+            .collect();
+        let unfenced = image.brokers.values().filter(|broker| !broker.fenced).count();
+        if 2 * suspected.len() >= unfenced && !mutants::is_selected(Mutant::FencesOnOneWitness) {
             return None;
         }
-        missed.into_iter().find_map(|(id, case)| {
+        suspected.into_iter().find_map(|(id, broker_reports)| {
             let session = sessions
                 .get_mut(id)
-                .filter(|it| !it.is_spared && !self.is_vouched_for(*id))?;
-            let (cause, witnesses) = case.verdict(session, settings, now)?;
-            session.is_spared = brings_unclean_election(*id, image, settings);
-            (!session.is_spared).then(|| Lapse {
+                .filter(|it| !it.ignores_witnesses && !self.is_reachable(*id))?;
+            let (cause, witnesses) = broker_reports.evaluate(session, settings, now)?;
+            session.ignores_witnesses = causes_unclean_election(*id, image, settings);
+            (!session.ignores_witnesses).then(|| ExpiredSession {
                 witnesses,
-                ..session.lapse(*id, now, cause)
+                ..session.to_expired(*id, now, cause)
             })
         })
     }
 }
 
-impl Case {
+impl BrokerReports {
     /// What the doubts add up to with what the controller knows itself, and whose they are.
-    fn verdict(
+    fn evaluate(
         &self,
-        session: &Session,
+        session: &BrokerSession,
         settings: &Settings,
         now: Moment,
     ) -> Option<(FenceCause, Vec<BrokerId>)> {
         let is_closed = self
-            .doubts
+            .suspicions
             .iter()
-            .all(|(_, doubt)| doubt.kind == FailureKind::ClosedPort);
-        let unheard = now.since(session.last_contact).saturating_sub(session.excused);
-        let (grace, silence) = (settings.disconnect_grace, settings.witnessed_silence?);
-        let heartbeat_is_late = unheard >= silence.max(settings.heartbeat_interval + HEARTBEAT_LATE_MAX);
-        let (cause, is_missed_here, lasting) = match session.line {
-            Line::Broken { at, .. } | Line::BrokenAndWaitedFor { at } if is_closed => {
+            .all(|(_, suspicion)| suspicion.kind == FailureKind::ClosedPort);
+        let since_contact = now
+            .since(session.last_contact)
+            .saturating_sub(session.excused_delay);
+        let (grace, silence) = (settings.disconnect_grace, settings.witness_silence_timeout?);
+        let heartbeat_is_late =
+            since_contact >= silence.max(settings.heartbeat_interval + HEARTBEAT_LATE_MAX);
+        let (cause, is_overdue, min_duration) = match session.stream_state {
+            StreamState::Broken { at, .. } | StreamState::BrokenPastGrace { at } if is_closed => {
                 (FenceCause::ClosedPort, now.since(at) >= grace, Duration::ZERO)
             }
-            Line::Awaited if is_closed => (FenceCause::ClosedPort, unheard >= ARRIVAL_MAX, grace),
-            Line::Awaited => (FenceCause::Silence, unheard >= ARRIVAL_MAX, silence),
+            StreamState::AwaitingReconnect if is_closed => {
+                (FenceCause::ClosedPort, since_contact >= RECONNECT_TIMEOUT, grace)
+            }
+            StreamState::AwaitingReconnect => {
+                (FenceCause::Silence, since_contact >= RECONNECT_TIMEOUT, silence)
+            }
             _ => (FenceCause::Silence, heartbeat_is_late, silence),
         };
-        let witnesses = self.doubts.iter().filter(|(_, doubt)| doubt.duration >= lasting);
+        let witnesses = self
+            .suspicions
+            .iter()
+            .filter(|(_, suspicion)| suspicion.duration >= min_duration);
         let witnesses: Vec<BrokerId> = witnesses.map(|(witness, _)| *witness).collect();
-        (is_missed_here && witnesses.len() >= witnesses_needed()).then_some((cause, witnesses))
+        (is_overdue && witnesses.len() >= witnesses_needed()).then_some((cause, witnesses))
     }
 }
 
@@ -165,13 +187,13 @@ fn witnesses_needed() -> usize {
 }
 
 /// It is the last in-sync replica of a partition that would go on with a log that may lack records.
-fn brings_unclean_election(broker: BrokerId, image: &Image, settings: &Settings) -> bool {
-    let mut rules = TopicRules::of(image, settings);
+fn causes_unclean_election(broker: BrokerId, image: &Image, settings: &Settings) -> bool {
+    let mut config = ElectionConfigCache::new(image, settings);
     image.lookup().with_isr_member(broker).any(|id| {
         let is_last = image
             .partition(id)
             .is_some_and(|it| it.isr.len() == 1 && it.replicas.len() > 1);
         let topic = image.topics.get(&id.topic).filter(|_| is_last);
-        topic.is_some_and(|topic| rules.election(topic).unclean == Unclean::Allowed)
+        topic.is_some_and(|topic| config.for_topic(topic).unclean == UncleanPolicy::Allowed)
     })
 }

@@ -18,32 +18,33 @@ use metadata::record::Record;
 
 use crate::refusal::Refusal;
 
-pub use debts::Debts;
+pub use debts::MutationAccounts;
 
 /// What one client may still change when his command is looked at.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Allowance {
+#[doc(alias = "ControllerMutationQuota")]
+pub struct MutationQuota {
     /// `None` where he has no quota.
-    limit: Option<Limit>,
+    limit: Option<RateLimit>,
     /// Where his command came before: so many partitions the log has of it. Taken in the same order, the same are refused.
     granted: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Limit {
+struct RateLimit {
     /// What a partition costs.
-    each: Duration,
+    cost_per_partition: Duration,
     /// What he owes already.
-    owed: Duration,
+    debt: Duration,
     /// What he may owe.
     window: Duration,
 }
 
-impl Allowance {
+impl MutationQuota {
     /// The same for a command that came before, and changed so many partitions.
     #[must_use]
-    pub fn again(self, granted: u32) -> Allowance {
-        Allowance {
+    pub fn for_retry(self, granted: u32) -> MutationQuota {
+        MutationQuota {
             granted: Some(granted),
             ..self
         }
@@ -51,9 +52,9 @@ impl Allowance {
 
     /// Begins with a command. A strict one is refused what is too much, any other is paid for later.
     #[must_use]
-    pub fn begin(self, is_strict: bool) -> Budget {
-        Budget {
-            allowance: self,
+    pub fn start(self, is_strict: bool) -> QuotaUsage {
+        QuotaUsage {
+            quota: self,
             is_strict,
             partitions: 0,
             is_exceeded: false,
@@ -63,20 +64,20 @@ impl Allowance {
 
 /// What a command has taken of an allowance.
 #[derive(Clone, Copy, Debug)]
-pub struct Budget {
-    allowance: Allowance,
+pub struct QuotaUsage {
+    quota: MutationQuota,
     is_strict: bool,
     partitions: u32,
     is_exceeded: bool,
 }
 
-impl Budget {
+impl QuotaUsage {
     /// Takes what a topic costs, all or nothing. The last that is granted may cost more than is left.
     ///
     /// # Errors
     /// [`Refusal::ThrottlingQuotaExceeded`].
-    pub fn take(&mut self, partitions: usize) -> Result<(), Refusal> {
-        if self.is_strict && self.is_used_up() {
+    pub fn acquire(&mut self, partitions: usize) -> Result<(), Refusal> {
+        if self.is_strict && self.is_exhausted() {
             self.is_exceeded = true;
             return Err(Refusal::ThrottlingQuotaExceeded {
                 throttle_ms: self.throttle_ms(),
@@ -84,7 +85,7 @@ impl Budget {
         }
         let partitions = u32::try_from(partitions).unwrap_or(u32::MAX);
         self.partitions = self.partitions.saturating_add(partitions);
-        self.is_exceeded = !self.is_strict && self.is_used_up();
+        self.is_exceeded = !self.is_strict && self.is_exhausted();
         Ok(())
     }
 
@@ -97,38 +98,38 @@ impl Budget {
     /// For so long the client is to ask nothing more; 0 where nothing was too much.
     #[must_use]
     pub fn throttle_ms(&self) -> i32 {
-        let Some(limit) = self.allowance.limit.filter(|_| self.is_exceeded) else {
+        let Some(limit) = self.quota.limit.filter(|_| self.is_exceeded) else {
             return 0;
         };
-        let too_much = self.owed(limit).saturating_sub(limit.window);
-        i32::try_from(too_much.as_micros().div_ceil(1000)).unwrap_or(i32::MAX)
+        let excess = self.debt(limit).saturating_sub(limit.window);
+        i32::try_from(excess.as_micros().div_ceil(1000)).unwrap_or(i32::MAX)
     }
 
-    fn is_used_up(&self) -> bool {
-        match (self.allowance.granted, self.allowance.limit) {
+    fn is_exhausted(&self) -> bool {
+        match (self.quota.granted, self.quota.limit) {
             (Some(granted), _) => granted <= self.partitions,
-            (None, Some(limit)) => limit.window < self.owed(limit),
+            (None, Some(limit)) => limit.window < self.debt(limit),
             (None, None) => false,
         }
     }
 
-    fn owed(&self, limit: Limit) -> Duration {
-        let taken = match self.allowance.granted {
+    fn debt(&self, limit: RateLimit) -> Duration {
+        let taken = match self.quota.granted {
             // It is among what he owes.
             Some(_) => Duration::ZERO,
-            None => limit.each.saturating_mul(self.partitions),
+            None => limit.cost_per_partition.saturating_mul(self.partitions),
         };
-        limit.owed.saturating_add(taken)
+        limit.debt.saturating_add(taken)
     }
 }
 
 /// How many partitions these records create and delete.
 #[must_use]
 pub fn partitions_changed(before: &Image, records: &[Record]) -> u32 {
-    let each = records.iter().map(|record| match record {
+    let counts = records.iter().map(|record| match record {
         Record::PartitionCreated(_) => 1,
         Record::TopicDeleted { topic } => before.topics.get(topic).map_or(0, |topic| topic.partitions.len()),
         _ => 0,
     });
-    u32::try_from(each.sum::<usize>()).unwrap_or(u32::MAX)
+    u32::try_from(counts.sum::<usize>()).unwrap_or(u32::MAX)
 }

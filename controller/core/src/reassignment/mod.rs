@@ -1,82 +1,88 @@
 //! Other replicas for partitions that exist: begun and cancelled here (R3.60, R3.61, R3.63, R3.64).
 //!
-//! Must not: end one. Whichever change finds the new replicas in sync does, in [`crate::leaders::election`].
+//! Must not: end one. Whichever change finds the new replicas in sync does, in [`crate::leaders::for_topic`].
 
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::access::Operation;
 use metadata::image::{Image, Partition};
 use metadata::record::{LeaderChange, PartitionChanged, Record};
 
-use crate::command::{Reassign, Reassignment, Reply};
-use crate::decision::{Decision, View};
-use crate::directories::Directories;
-use crate::leaders::election::PartitionChange;
+use crate::command::{AlterPartitionReassignments, Reassignment, Reply};
+use crate::decision::{Decision, DecisionContext};
+use crate::directories::DirectoryAssigner;
+use crate::leaders::election::PartitionChangeBuilder;
 use crate::refusal::{PartitionName, Refusal};
-use crate::rules::{ElectionRules, TopicRules, UNCLEAN_KEY, Unclean};
-use crate::time::in_time;
-use crate::topics::replicas::unfit;
+use crate::rules::{ElectionConfig, ElectionConfigCache, UNCLEAN_LEADER_ELECTION_ENABLE, UncleanPolicy};
+use crate::time::check_timeout;
+use crate::topics::replicas::invalid_replicas_reason;
 
 /// Begins and cancels reassignments.
 ///
 /// # Errors
 /// When whoever asks may not alter the cluster, or the time was over before it began (R0.4). Refusals of single partitions are
 /// in the reply.
-pub fn alter(view: &View<'_>, command: &Reassign) -> Result<Decision, Refusal> {
-    view.expect_on_cluster(Operation::Alter)?;
-    in_time(command.timeout_ms)?;
-    let mut judge = Judge {
-        after: view.image.clone(),
-        rules: TopicRules::of(view.image, view.settings),
-        directories: Directories::of(view.image),
+pub fn alter(
+    context: &DecisionContext<'_>,
+    command: &AlterPartitionReassignments,
+) -> Result<Decision, Refusal> {
+    context.authorize_cluster(Operation::Alter)?;
+    check_timeout(command.timeout_ms)?;
+    let mut planner = ReassignmentPlanner {
+        after: context.image.clone(),
+        rules: ElectionConfigCache::new(context.image, context.settings),
+        directories: DirectoryAssigner::new(context.image),
         keep_replication_factor: command.keep_replication_factor,
         records: Vec::new(),
     };
     let refusals = command
         .partitions
         .iter()
-        .map(|wish| judge.take(wish).err())
+        .map(|reassignment| planner.apply(reassignment).err())
         .collect();
     Ok(Decision {
-        records: judge.records,
-        ..Decision::of(Reply::Reassigned(refusals))
+        records: planner.records,
+        ..Decision::new(Reply::Reassigned(refusals))
     })
 }
 
-struct Judge<'a> {
+struct ReassignmentPlanner<'a> {
     /// A partition named twice is judged on what its first wish made of it.
     after: Image,
-    rules: TopicRules<'a>,
-    directories: Directories<'a>,
+    rules: ElectionConfigCache<'a>,
+    directories: DirectoryAssigner<'a>,
     keep_replication_factor: bool,
     records: Vec<Record>,
 }
 
-impl Judge<'_> {
-    fn take(&mut self, wish: &Reassignment) -> Result<(), Refusal> {
+impl ReassignmentPlanner<'_> {
+    fn apply(&mut self, reassignment: &Reassignment) -> Result<(), Refusal> {
         let unknown = || Refusal::UnknownTopic {
-            name: wish.topic.clone(),
+            name: reassignment.topic.clone(),
         };
-        let topic = self.after.topic_by_name(&wish.topic).ok_or_else(unknown)?;
+        let topic = self
+            .after
+            .topic_by_name(&reassignment.topic)
+            .ok_or_else(unknown)?;
         let id = PartitionId {
             topic: topic.id,
-            index: PartitionIndex(wish.partition),
+            index: PartitionIndex(reassignment.partition),
         };
-        let named = || PartitionName(wish.topic.clone(), wish.partition);
-        let held = topic
+        let named = || PartitionName(reassignment.topic.clone(), reassignment.partition);
+        let current = topic
             .partitions
             .get(&id.index)
             .ok_or_else(|| Refusal::UnknownPartition(named()))?;
-        let rules = self.rules.election(topic);
-        let changed = match &wish.target {
-            None if !held.is_reassigning() => return Err(Refusal::NoReassignmentInProgress(named())),
-            None => cancel(id, held, &self.after, rules)?,
+        let config = self.rules.for_topic(topic);
+        let changed = match &reassignment.target {
+            None if !current.is_reassigning() => return Err(Refusal::NoReassignmentInProgress(named())),
+            None => cancel(id, current, &self.after, config)?,
             Some(target) => {
-                self.expect_fit(held, target)?;
+                self.validate_target(current, target)?;
                 // An empty replica must not be elected for having been named.
-                let unclean = Unclean::Forbidden;
-                PartitionChange::of(id, held, &self.after, ElectionRules { unclean, ..rules })
-                    .towards(target, |broker| self.directories.for_new(broker))
-                    .record()
+                let unclean = UncleanPolicy::Forbidden;
+                PartitionChangeBuilder::new(id, current, &self.after, ElectionConfig { unclean, ..config })
+                    .with_target_replicas(target, |broker| self.directories.assign(broker))
+                    .build()
             }
         };
         if let Some(record) = changed.map(Record::PartitionChanged) {
@@ -88,11 +94,11 @@ impl Judge<'_> {
         Ok(())
     }
 
-    fn expect_fit(&self, held: &Partition, target: &[BrokerId]) -> Result<(), Refusal> {
-        if let Some(why) = unfit(&self.after, target, &held.replicas) {
-            return Err(Refusal::InvalidReplicaAssignment(why));
+    fn validate_target(&self, current: &Partition, target: &[BrokerId]) -> Result<(), Refusal> {
+        if let Some(reason) = invalid_replicas_reason(&self.after, target, &current.replicas) {
+            return Err(Refusal::InvalidReplicaAssignment(reason));
         }
-        let factor = held.replicas.len() - held.removing_replicas.len();
+        let factor = current.replicas.len() - current.removing_replicas.len();
         if self.keep_replication_factor && target.len() != factor {
             return Err(Refusal::InvalidReplicationFactor {
                 given: i32::try_from(target.len()).unwrap_or(i32::MAX),
@@ -105,23 +111,23 @@ impl Judge<'_> {
 
 fn cancel(
     id: PartitionId,
-    held: &Partition,
+    current: &Partition,
     image: &Image,
-    rules: ElectionRules,
+    config: ElectionConfig,
 ) -> Result<Option<PartitionChanged>, Refusal> {
     // Those that would stay are followers still, and have said nothing of their logs.
-    let change = PartitionChange::of(id, held, image, rules).ranking(held.replicas.clone());
-    let changed = change.cancelled().record();
+    let change = PartitionChangeBuilder::new(id, current, image, config).ranking(current.replicas.clone());
+    let changed = change.cancel_reassignment().build();
     let elects = matches!(
         changed.as_ref().and_then(|it| it.leader),
         Some(LeaderChange::To(_))
     );
-    if held.isr.iter().any(|id| !held.adding_replicas.contains(id))
-        || (rules.unclean == Unclean::Allowed && elects)
+    if current.isr.iter().any(|id| !current.adding_replicas.contains(id))
+        || (config.unclean == UncleanPolicy::Allowed && elects)
     {
         return Ok(changed);
     }
     Err(Refusal::InvalidReplicaAssignment(format!(
-        "none of the replicas that would stay is in sync; wait until one is, or give up what they lack with {UNCLEAN_KEY}"
+        "none of the replicas that would stay is in sync; wait until one is, or give up what they lack with {UNCLEAN_LEADER_ELECTION_ENABLE}"
     )))
 }

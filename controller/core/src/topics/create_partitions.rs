@@ -6,51 +6,51 @@ use metadata::access::Operation;
 use metadata::image::{Image, Topic};
 use metadata::record::{PartitionCreated, Record};
 
-use super::replicas::{assignable, initial, place};
-use super::request::{named_once, too_many_partitions};
-use crate::chance::Draws;
-use crate::command::{CreatePartitions, MorePartitions, MorePartitionsOutcome, Reply};
-use crate::decision::{Decision, View};
-use crate::directories::Directories;
-use crate::mutations::Budget;
+use super::replicas::{initial_partition_state, place, validate_manual_assignment};
+use super::request::{split_duplicates, too_many_partitions};
+use crate::chance::SeededRng;
+use crate::command::{CreatePartitions, CreatePartitionsOutcome, NewPartitions, Reply};
+use crate::decision::{Decision, DecisionContext};
+use crate::directories::DirectoryAssigner;
+use crate::mutations::QuotaUsage;
 use crate::refusal::Refusal;
-use crate::time::in_time;
+use crate::time::check_timeout;
 
 /// Gives topics more partitions.
 ///
 /// # Errors
 /// When the time was over before it began (R0.4). Refusals of single topics are in the reply.
-pub fn create(view: &View<'_>, command: &CreatePartitions) -> Result<Decision, Refusal> {
-    in_time(command.timeout_ms)?;
-    let image = view.image;
-    let mut draws = Draws::from_seed(command.entropy);
-    let mut directories = Directories::of(image);
-    let (once, repeated) = named_once(&command.topics, |topic| &topic.name);
-    let may_grow = |topic: &MorePartitions| view.expect_on_topic(Operation::Alter, &topic.name);
+pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Result<Decision, Refusal> {
+    check_timeout(command.timeout_ms)?;
+    let image = context.image;
+    let mut rng = SeededRng::from_seed(command.entropy);
+    let mut directories = DirectoryAssigner::new(image);
+    let (unique, repeated) = split_duplicates(&command.topics, |topic| &topic.name);
+    let authorize = |topic: &NewPartitions| context.authorize_topic(Operation::Alter, &topic.name);
     // What somebody may not alter does not count.
-    let allowed: Vec<&MorePartitions> = once
+    let allowed: Vec<&NewPartitions> = unique
         .iter()
         .copied()
-        .filter(|topic| may_grow(topic).is_ok())
+        .filter(|topic| authorize(topic).is_ok())
         .collect();
-    let too_many = too_many_together(image, &allowed);
-    let mut budget = view.allowance.begin(command.strict_quota);
-    let twice = |topic: &&MorePartitions| MorePartitionsOutcome {
+    let too_many = check_total_partitions(image, &allowed);
+    let mut usage = context.mutation_quota.start(command.strict_quota);
+    let duplicates = |topic: &&NewPartitions| CreatePartitionsOutcome {
         name: topic.name.clone(),
-        refused: Some(Refusal::InvalidRequest(format!(
+        refusal: Some(Refusal::InvalidRequest(format!(
             "topic {:?} is given twice",
             topic.name
         ))),
     };
-    let mut outcomes: Vec<MorePartitionsOutcome> = repeated.iter().map(twice).collect();
+    let mut outcomes: Vec<CreatePartitionsOutcome> = repeated.iter().map(duplicates).collect();
     let mut records = Vec::new();
-    for topic in once {
-        let made = match (may_grow(topic), &too_many) {
+    for topic in unique {
+        let result = match (authorize(topic), &too_many) {
             (Err(refusal), _) => Err(refusal),
             (_, Some(refusal)) => Err(refusal.clone()),
-            (Ok(()), None) => grow(image, topic, &mut draws, &mut directories, &mut budget),
+            (Ok(()), None) => add_partitions(image, topic, &mut rng, &mut directories, &mut usage),
         };
-        let refused = match made {
+        let error = match result {
             Ok(new_records) => {
                 records.extend(new_records);
                 None
@@ -58,66 +58,66 @@ pub fn create(view: &View<'_>, command: &CreatePartitions) -> Result<Decision, R
             Err(refusal) => Some(refusal),
         };
         let name = topic.name.clone();
-        outcomes.push(MorePartitionsOutcome { name, refused });
+        outcomes.push(CreatePartitionsOutcome { name, refusal: error });
     }
     if command.validate_only {
         records.clear();
     }
     let decision = Decision {
         records,
-        ..Decision::of(Reply::PartitionsCreated(outcomes))
+        ..Decision::new(Reply::PartitionsCreated(outcomes))
     };
-    Ok(decision.paid_by(&budget))
+    Ok(decision.with_quota_usage(&usage))
 }
 
 /// R2.2 comes before everything that a topic is checked for by itself.
-fn too_many_together(image: &Image, topics: &[&MorePartitions]) -> Option<Refusal> {
-    let more = |topic: &&MorePartitions| {
-        let held = image
+fn check_total_partitions(image: &Image, topics: &[&NewPartitions]) -> Option<Refusal> {
+    let additional = |topic: &&NewPartitions| {
+        let current = image
             .topic_by_name(&topic.name)
-            .map_or(0, |held| held.partitions.len());
+            .map_or(0, |current| current.partitions.len());
         i64::from(topic.count)
-            .saturating_sub(i64::try_from(held).unwrap_or(i64::MAX))
+            .saturating_sub(i64::try_from(current).unwrap_or(i64::MAX))
             .max(0)
     };
-    let together = topics.iter().map(more).fold(0, i64::saturating_add);
-    too_many_partitions(together)
+    let total = topics.iter().map(additional).fold(0, i64::saturating_add);
+    too_many_partitions(total)
 }
 
 /// The rows of R2.30, in order.
-fn grow(
+fn add_partitions(
     image: &Image,
-    wanted: &MorePartitions,
-    draws: &mut Draws,
-    directories: &mut Directories<'_>,
-    budget: &mut Budget,
+    requested: &NewPartitions,
+    rng: &mut SeededRng,
+    directories: &mut DirectoryAssigner<'_>,
+    usage: &mut QuotaUsage,
 ) -> Result<Vec<Record>, Refusal> {
     let topic = image
-        .topic_by_name(&wanted.name)
+        .topic_by_name(&requested.name)
         .ok_or_else(|| Refusal::UnknownTopic {
-            name: wanted.name.clone(),
+            name: requested.name.clone(),
         })?;
-    let held = i32::try_from(topic.partitions.len()).expect("indexes are i32 and dense");
-    let more = usize::try_from(i64::from(wanted.count) - i64::from(held))
+    let current = i32::try_from(topic.partitions.len()).expect("indexes are i32 and dense");
+    let additional = usize::try_from(i64::from(requested.count) - i64::from(current))
         .ok()
-        .filter(|more| *more > 0)
+        .filter(|additional| *additional > 0)
         .ok_or_else(|| Refusal::InvalidPartitions {
-            given: wanted.count,
-            reason: format!("the topic has {held} already, and can only get more"),
+            given: requested.count,
+            reason: format!("the topic has {current} already, and can only get more"),
         })?;
     let factor = replication_factor(topic);
-    let replicas = match &wanted.assignments {
-        None => place(image, more, factor, draws)?,
-        Some(by_hand) => assigned(image, by_hand, held, more, factor)?,
+    let replicas = match &requested.assignments {
+        None => place(image, additional, factor, rng)?,
+        Some(manual) => manual_assignment(image, manual, current, additional, factor)?,
     };
     // Last, so that only what comes into the log is paid for: a request that comes again is told the same by it.
-    budget.take(more)?;
-    let created = replicas.into_iter().zip(held..).map(|(replicas, index)| {
+    usage.acquire(additional)?;
+    let created = replicas.into_iter().zip(current..).map(|(replicas, index)| {
         let partition = PartitionId {
             topic: topic.id,
             index: PartitionIndex(index),
         };
-        let state = initial(image, replicas, directories);
+        let state = initial_partition_state(image, replicas, directories);
         Record::PartitionCreated(PartitionCreated { partition, state })
     });
     Ok(created.collect())
@@ -129,19 +129,22 @@ fn replication_factor(topic: &Topic) -> usize {
     first.map_or(1, |partition| partition.replicas.len())
 }
 
-fn assigned(
+fn manual_assignment(
     image: &Image,
-    by_hand: &[Vec<BrokerId>],
-    held: i32,
-    more: usize,
+    manual: &[Vec<BrokerId>],
+    current: i32,
+    additional: usize,
     factor: usize,
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
-    if by_hand.len() != more {
-        let reason = format!("replicas for {} partitions, but {more} are new", by_hand.len());
+    if manual.len() != additional {
+        let reason = format!(
+            "replicas for {} partitions, but {additional} are new",
+            manual.len()
+        );
         return Err(Refusal::InvalidReplicaAssignment(reason));
     }
-    for (replicas, index) in by_hand.iter().zip(held..) {
-        assignable(image, index, replicas, factor)?;
+    for (replicas, index) in manual.iter().zip(current..) {
+        validate_manual_assignment(image, index, replicas, factor)?;
     }
-    Ok(by_hand.to_vec())
+    Ok(manual.to_vec())
 }

@@ -6,17 +6,19 @@ use metadata::config::validate_topic;
 use metadata::image::Image;
 use metadata::record::{ConfigResource, PartitionCreated, Record};
 
-use super::names::{NormalisedNames, valid_name};
-use super::placement::NoPlacement;
-use super::replicas::{assignable, initial, place, unplaceable};
-use super::request::{named_once, too_many_partitions};
-use crate::chance::Draws;
-use crate::command::{Assignment, CreateTopics, NewTopic, Reply, TopicCreation, TopicMade};
-use crate::decision::{Decision, View};
-use crate::directories::Directories;
-use crate::mutations::Budget;
+use super::names::{NormalisedNames, validate_name};
+use super::placement::PlacementError;
+use super::replicas::{
+    initial_partition_state, invalid_replication_factor, place, validate_manual_assignment,
+};
+use super::request::{split_duplicates, too_many_partitions};
+use crate::chance::SeededRng;
+use crate::command::{CreateTopicResult, CreateTopics, CreatedTopic, NewTopic, ReplicaAssignment, Reply};
+use crate::decision::{Decision, DecisionContext};
+use crate::directories::DirectoryAssigner;
+use crate::mutations::QuotaUsage;
 use crate::refusal::Refusal;
-use crate::time::in_time;
+use crate::time::check_timeout;
 
 /// Never a topic: Kafka keeps its metadata under this name.
 const METADATA_TOPIC: &str = "__cluster_metadata";
@@ -25,28 +27,28 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 ///
 /// # Errors
 /// When the time was over before it began (R0.4). Refusals of single topics are in the reply.
-pub fn create(view: &View<'_>, command: &CreateTopics) -> Result<Decision, Refusal> {
-    in_time(command.timeout_ms)?;
-    let mut draws = Draws::from_seed(command.entropy);
-    let mut directories = Directories::of(view.image);
-    let normalised = NormalisedNames::of(view.image);
-    let (once, repeated) = named_once(&command.topics, |topic| &topic.name);
-    let creates_all = view.expect_on_cluster(Operation::Create).is_ok();
-    let may_create = |topic: &NewTopic| match creates_all {
+pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<Decision, Refusal> {
+    check_timeout(command.timeout_ms)?;
+    let mut rng = SeededRng::from_seed(command.entropy);
+    let mut directories = DirectoryAssigner::new(context.image);
+    let normalised = NormalisedNames::from_image(context.image);
+    let (unique, repeated) = split_duplicates(&command.topics, |topic| &topic.name);
+    let can_create_any = context.authorize_cluster(Operation::Create).is_ok();
+    let authorize = |topic: &NewTopic| match can_create_any {
         true => Ok(()),
-        false => view.expect_on_topic(Operation::Create, &topic.name),
+        false => context.authorize_topic(Operation::Create, &topic.name),
     };
     // What somebody may not create does not count.
-    let allowed: Vec<&NewTopic> = once
+    let allowed: Vec<&NewTopic> = unique
         .iter()
         .copied()
-        .filter(|topic| may_create(topic).is_ok())
+        .filter(|topic| authorize(topic).is_ok())
         .collect();
-    let too_many = too_many_together(view, &allowed);
-    let mut budget = view.allowance.begin(command.strict_quota);
-    let mut results: Vec<TopicCreation> = repeated
+    let too_many = check_total_partitions(context, &allowed);
+    let mut usage = context.mutation_quota.start(command.strict_quota);
+    let mut results: Vec<CreateTopicResult> = repeated
         .into_iter()
-        .map(|topic| TopicCreation {
+        .map(|topic| CreateTopicResult {
             name: topic.name.clone(),
             result: Err(Refusal::InvalidRequest(format!(
                 "topic {:?} is given twice",
@@ -55,27 +57,27 @@ pub fn create(view: &View<'_>, command: &CreateTopics) -> Result<Decision, Refus
         })
         .collect();
     let mut records = Vec::new();
-    for topic in once {
-        let made = match (may_create(topic), &too_many) {
+    for topic in unique {
+        let created = match (authorize(topic), &too_many) {
             _ if topic.name == METADATA_TOPIC => Err(Refusal::InvalidRequest(format!(
                 "{METADATA_TOPIC} cannot be created"
             ))),
             (Err(refusal), _) => Err(refusal),
             (_, Some(refusal)) => Err(refusal.clone()),
             (Ok(()), None) => create_one(
-                view,
+                context,
                 topic,
                 &normalised,
-                &mut draws,
+                &mut rng,
                 &mut directories,
-                &mut budget,
+                &mut usage,
             ),
         };
-        let result = made.map(|(made, new_records)| {
+        let result = created.map(|(created, new_records)| {
             records.extend(new_records);
-            made
+            created
         });
-        results.push(TopicCreation {
+        results.push(CreateTopicResult {
             name: topic.name.clone(),
             result,
         });
@@ -85,52 +87,52 @@ pub fn create(view: &View<'_>, command: &CreateTopics) -> Result<Decision, Refus
     }
     let decision = Decision {
         records,
-        ..Decision::of(Reply::TopicsCreated(results))
+        ..Decision::new(Reply::TopicsCreated(results))
     };
-    Ok(decision.paid_by(&budget))
+    Ok(decision.with_quota_usage(&usage))
 }
 
 /// R2.2 comes before everything that a topic is checked for by itself.
-fn too_many_together(view: &View<'_>, topics: &[&NewTopic]) -> Option<Refusal> {
-    let default = i64::from(view.settings.topics.partitions);
+fn check_total_partitions(context: &DecisionContext<'_>, topics: &[&NewTopic]) -> Option<Refusal> {
+    let default = i64::from(context.settings.topics.partitions);
     let count = |topic: &&NewTopic| match topic.assignments.len() {
         0 => topic.partitions.map_or(default, i64::from),
-        by_hand => i64::try_from(by_hand).unwrap_or(i64::MAX),
+        manual => i64::try_from(manual).unwrap_or(i64::MAX),
     };
-    let together = topics.iter().map(count).fold(0, i64::saturating_add);
-    too_many_partitions(together)
+    let total = topics.iter().map(count).fold(0, i64::saturating_add);
+    too_many_partitions(total)
 }
 
 /// The rows of R2.3, in order.
 fn create_one(
-    view: &View<'_>,
+    context: &DecisionContext<'_>,
     topic: &NewTopic,
     normalised: &NormalisedNames,
-    draws: &mut Draws,
-    directories: &mut Directories<'_>,
-    budget: &mut Budget,
-) -> Result<(TopicMade, Vec<Record>), Refusal> {
-    let image = view.image;
+    rng: &mut SeededRng,
+    directories: &mut DirectoryAssigner<'_>,
+    usage: &mut QuotaUsage,
+) -> Result<(CreatedTopic, Vec<Record>), Refusal> {
+    let image = context.image;
     if image.topic_names.contains_key(&topic.name) {
         return Err(Refusal::TopicExists {
             name: topic.name.clone(),
         });
     }
-    valid_name(&topic.name)?;
-    normalised.free(&topic.name)?;
-    let configs = validate_topic(&topic.configs, &view.settings.node)
+    validate_name(&topic.name)?;
+    normalised.check_collision(&topic.name)?;
+    let configs = validate_topic(&topic.configs, &context.settings.node)
         .map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))?;
     let replicas = if topic.assignments.is_empty() {
-        placed(view, topic, draws)?
+        automatic_assignment(context, topic, rng)?
     } else {
-        assigned(image, topic)?
+        manual_assignment(image, topic)?
     };
-    budget.take(replicas.len())?;
-    let id = fresh_id(image, draws);
-    let made = TopicMade {
+    usage.acquire(replicas.len())?;
+    let id = new_topic_id(image, rng);
+    let result = CreatedTopic {
         topic: id,
-        partitions: count(replicas.len()),
-        replication_factor: count(replicas[0].len()),
+        partitions: count_as_i32(replicas.len()),
+        replication_factor: count_as_i32(replicas[0].len()),
     };
     let created = Record::TopicCreated {
         topic: id,
@@ -146,21 +148,21 @@ fn create_one(
             topic: id,
             index: PartitionIndex(index),
         };
-        let state = initial(image, replicas, directories);
+        let state = initial_partition_state(image, replicas, directories);
         Record::PartitionCreated(PartitionCreated { partition, state })
     });
     let records = std::iter::once(created).chain(configured).chain(partitions);
-    Ok((made, records.collect()))
+    Ok((result, records.collect()))
 }
 
-fn count(length: usize) -> i32 {
+fn count_as_i32(length: usize) -> i32 {
     i32::try_from(length).expect("it is at most the partitions of one request")
 }
 
 /// R2.6: random, and no text form that a shell could take for an option.
-fn fresh_id(image: &Image, draws: &mut Draws) -> TopicId {
+fn new_topic_id(image: &Image, rng: &mut SeededRng) -> TopicId {
     loop {
-        let id = TopicId(Uuid::from_random_bits(draws.wide()));
+        let id = TopicId(Uuid::from_random_bits(rng.next_u128()));
         if !id.to_string().contains('-') && !image.topics.contains_key(&id) {
             return id;
         }
@@ -168,33 +170,40 @@ fn fresh_id(image: &Image, draws: &mut Draws) -> TopicId {
 }
 
 /// Replicas chosen here.
-fn placed(view: &View<'_>, topic: &NewTopic, draws: &mut Draws) -> Result<Vec<Vec<BrokerId>>, Refusal> {
-    let default_factor = i32::from(view.settings.topics.replication_factor);
+fn automatic_assignment(
+    context: &DecisionContext<'_>,
+    topic: &NewTopic,
+    rng: &mut SeededRng,
+) -> Result<Vec<Vec<BrokerId>>, Refusal> {
+    let default_factor = i32::from(context.settings.topics.replication_factor);
     let factor = topic.replication_factor.unwrap_or(default_factor);
     if factor <= 0 {
-        return Err(unplaceable(factor, NoPlacement::NotPositive.to_string()));
+        return Err(invalid_replication_factor(
+            factor,
+            PlacementError::NonPositiveFactor.to_string(),
+        ));
     }
-    let default_partitions = i32::try_from(view.settings.topics.partitions).unwrap_or(i32::MAX);
+    let default_partitions = i32::try_from(context.settings.topics.partitions).unwrap_or(i32::MAX);
     let partitions = topic.partitions.unwrap_or(default_partitions);
-    let wanted = usize::try_from(partitions).ok().filter(|count| *count > 0);
-    let Some(wanted) = wanted else {
+    let requested = usize::try_from(partitions).ok().filter(|count| *count > 0);
+    let Some(requested) = requested else {
         return Err(Refusal::InvalidPartitions {
             given: partitions,
             reason: "there must be at least 1".to_owned(),
         });
     };
     let factor = usize::try_from(factor).expect("it is positive");
-    place(view.image, wanted, factor, draws)
+    place(context.image, requested, factor, rng)
 }
 
 /// Replicas chosen by the caller.
-fn assigned(image: &Image, topic: &NewTopic) -> Result<Vec<Vec<BrokerId>>, Refusal> {
+fn manual_assignment(image: &Image, topic: &NewTopic) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     if topic.replication_factor.is_some() || topic.partitions.is_some() {
         return Err(Refusal::InvalidRequest(
             "replicas by hand go with neither a partition count nor a replication factor".to_owned(),
         ));
     }
-    let mut by_index: Vec<&Assignment> = topic.assignments.iter().collect();
+    let mut by_index: Vec<&ReplicaAssignment> = topic.assignments.iter().collect();
     by_index.sort_by_key(|assignment| assignment.partition);
     let factor = topic.assignments[0].replicas.len();
     for (assignment, expected) in by_index.iter().zip(0..) {
@@ -203,7 +212,7 @@ fn assigned(image: &Image, topic: &NewTopic) -> Result<Vec<Vec<BrokerId>>, Refus
             let reason = format!("partition {given} stands where {expected} is due");
             return Err(Refusal::InvalidReplicaAssignment(reason));
         }
-        assignable(image, given, &assignment.replicas, factor)?;
+        validate_manual_assignment(image, given, &assignment.replicas, factor)?;
     }
     Ok(by_index
         .into_iter()

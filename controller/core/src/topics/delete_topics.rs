@@ -4,36 +4,36 @@ use metadata::access::Operation;
 use metadata::image::Topic;
 use metadata::record::Record;
 
-use super::request::named_once;
-use crate::command::{DeleteTopics, Reply, TopicDeletion, TopicRef};
-use crate::decision::{Decision, View};
+use super::request::split_duplicates;
+use crate::command::{DeleteTopicResult, DeleteTopics, Reply, TopicRef};
+use crate::decision::{Decision, DecisionContext};
 use crate::refusal::Refusal;
-use crate::time::in_time;
+use crate::time::check_timeout;
 
 /// Deletes topics.
 ///
 /// # Errors
 /// When deletion is disabled (R2.40), or the time was over before it began (R0.4). Refusals of single topics are in
 /// the reply.
-pub fn delete(view: &View<'_>, command: &DeleteTopics) -> Result<Decision, Refusal> {
-    if !view.settings.topics.delete_enabled {
+pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<Decision, Refusal> {
+    if !context.settings.topics.delete_enabled {
         return Err(Refusal::TopicDeletionDisabled);
     }
-    in_time(command.timeout_ms)?;
-    let (once, repeated) = named_once(&command.topics, |topic| topic);
-    let mut results: Vec<TopicDeletion> = repeated.into_iter().map(given_twice).collect();
-    let deletes_all = view.expect_on_cluster(Operation::Delete).is_ok();
-    let found: Vec<(&TopicRef, Result<&Topic, Box<TopicDeletion>>)> = once
+    check_timeout(command.timeout_ms)?;
+    let (unique, repeated) = split_duplicates(&command.topics, |topic| topic);
+    let mut results: Vec<DeleteTopicResult> = repeated.into_iter().map(duplicate_result).collect();
+    let can_delete_any = context.authorize_cluster(Operation::Delete).is_ok();
+    let found: Vec<(&TopicRef, Result<&Topic, Box<DeleteTopicResult>>)> = unique
         .into_iter()
-        .map(|given| (given, find(view, deletes_all, given)))
+        .map(|given| (given, resolve_topic(context, can_delete_any, given)))
         .collect();
-    let mut budget = view.allowance.begin(command.strict_quota);
+    let mut usage = context.mutation_quota.start(command.strict_quota);
     let mut records = Vec::new();
     for (given, topic) in &found {
         let topic = match topic {
             Ok(topic) => topic,
-            Err(refused) => {
-                results.push(TopicDeletion::clone(refused));
+            Err(refusal) => {
+                results.push(DeleteTopicResult::clone(refusal));
                 continue;
             }
         };
@@ -49,54 +49,58 @@ pub fn delete(view: &View<'_>, command: &DeleteTopics) -> Result<Decision, Refus
                 "topic {} is given twice",
                 topic.name
             ))),
-            false => budget.take(topic.partitions.len()),
+            false => usage.acquire(topic.partitions.len()),
         };
         if deleted.is_ok() {
             records.push(Record::TopicDeleted { topic: topic.id });
         }
-        results.push(TopicDeletion {
+        results.push(DeleteTopicResult {
             name: Some(topic.name.clone()),
             topic: Some(topic.id),
-            refused: deleted.err(),
+            refusal: deleted.err(),
         });
     }
     let decision = Decision {
         records,
-        ..Decision::of(Reply::TopicsDeleted(results))
+        ..Decision::new(Reply::TopicsDeleted(results))
     };
-    Ok(decision.paid_by(&budget))
+    Ok(decision.with_quota_usage(&usage))
 }
 
 /// The topic, if whoever asks may delete it. Whether there is one he only learns where he may know about it (R2.42).
-fn find<'a>(view: &View<'a>, deletes_all: bool, given: &TopicRef) -> Result<&'a Topic, Box<TopicDeletion>> {
-    let expect = |operation, name: &str| match deletes_all {
+fn resolve_topic<'a>(
+    context: &DecisionContext<'a>,
+    can_delete_any: bool,
+    given: &TopicRef,
+) -> Result<&'a Topic, Box<DeleteTopicResult>> {
+    let authorize = |operation, name: &str| match can_delete_any {
         true => Ok(()),
-        false => view.expect_on_topic(operation, name),
+        false => context.authorize_topic(operation, name),
     };
-    let refused = |refusal| Box::new(deletion_of(given, refusal));
+    let error = |refusal| Box::new(error_result(given, refusal));
     match given {
         TopicRef::Name(name) => {
-            expect(Operation::Describe, name).map_err(refused)?;
-            let topic = view
+            authorize(Operation::Describe, name).map_err(error)?;
+            let topic = context
                 .image
                 .topic_by_name(name)
-                .ok_or_else(|| Box::new(unknown(given)))?;
-            expect(Operation::Delete, name).map_err(refused)?;
+                .ok_or_else(|| Box::new(unknown_topic_result(given)))?;
+            authorize(Operation::Delete, name).map_err(error)?;
             Ok(topic)
         }
         TopicRef::Id(id) => {
-            let topic = view
+            let topic = context
                 .image
                 .topics
                 .get(id)
-                .ok_or_else(|| Box::new(unknown(given)))?;
-            let Err(refusal) = expect(Operation::Delete, &topic.name) else {
+                .ok_or_else(|| Box::new(unknown_topic_result(given)))?;
+            let Err(refusal) = authorize(Operation::Delete, &topic.name) else {
                 return Ok(topic);
             };
-            if expect(Operation::Describe, &topic.name).is_ok() {
-                return Err(Box::new(TopicDeletion {
+            if authorize(Operation::Describe, &topic.name).is_ok() {
+                return Err(Box::new(DeleteTopicResult {
                     name: Some(topic.name.clone()),
-                    ..deletion_of(given, refusal)
+                    ..error_result(given, refusal)
                 }));
             }
             // He knows the id and nothing else: the name stays out of the words as well.
@@ -104,35 +108,35 @@ fn find<'a>(view: &View<'a>, deletes_all: bool, given: &TopicRef) -> Result<&'a 
                 operation: Operation::Delete,
                 name: id.to_string(),
             };
-            Err(refused(refusal))
+            Err(error(refusal))
         }
     }
 }
 
-fn given_twice(given: &TopicRef) -> TopicDeletion {
-    deletion_of(
+fn duplicate_result(given: &TopicRef) -> DeleteTopicResult {
+    error_result(
         given,
         Refusal::InvalidRequest("the topic is given twice".to_owned()),
     )
 }
 
-fn unknown(given: &TopicRef) -> TopicDeletion {
+fn unknown_topic_result(given: &TopicRef) -> DeleteTopicResult {
     let refusal = match given {
         TopicRef::Name(name) => Refusal::UnknownTopic { name: name.clone() },
         TopicRef::Id(id) => Refusal::UnknownTopicId(*id),
     };
     // An id that names nothing is not echoed: only the refusal says it (R2.42).
-    deletion_of(given, refusal)
+    error_result(given, refusal)
 }
 
-fn deletion_of(given: &TopicRef, refusal: Refusal) -> TopicDeletion {
+fn error_result(given: &TopicRef, refusal: Refusal) -> DeleteTopicResult {
     let (name, topic) = match given {
         TopicRef::Name(name) => (Some(name.clone()), None),
         TopicRef::Id(id) => (None, Some(*id)),
     };
-    TopicDeletion {
+    DeleteTopicResult {
         name,
         topic,
-        refused: Some(refusal),
+        refusal: Some(refusal),
     }
 }

@@ -12,7 +12,7 @@ const LENGTH_MAX: usize = 249;
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn valid_name(name: &str) -> Result<(), Refusal> {
+pub fn validate_name(name: &str) -> Result<(), Refusal> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     let reason = if name.is_empty() {
         "it is empty".to_owned()
@@ -38,8 +38,8 @@ pub struct NormalisedNames(BTreeMap<String, String>);
 impl NormalisedNames {
     /// Those of an image.
     #[must_use]
-    pub fn of(image: &Image) -> Self {
-        let ambiguous = image.topic_names.keys().filter(|name| is_ambiguous(name));
+    pub fn from_image(image: &Image) -> Self {
+        let ambiguous = image.topic_names.keys().filter(|name| has_collision_chars(name));
         Self(ambiguous.map(|name| (normalised(name), name.clone())).collect())
     }
 
@@ -47,8 +47,8 @@ impl NormalisedNames {
     ///
     /// # Errors
     /// When one is.
-    pub fn free(&self, name: &str) -> Result<(), Refusal> {
-        if !is_ambiguous(name) {
+    pub fn check_collision(&self, name: &str) -> Result<(), Refusal> {
+        if !has_collision_chars(name) {
             return Ok(());
         }
         match self.0.get(&normalised(name)) {
@@ -61,7 +61,7 @@ impl NormalisedNames {
     }
 }
 
-fn is_ambiguous(name: &str) -> bool {
+fn has_collision_chars(name: &str) -> bool {
     name.contains(['.', '_'])
 }
 

@@ -8,11 +8,12 @@ use std::collections::BTreeMap;
 use ids::BrokerId;
 use metadata::image::Image;
 
-use crate::chance::Draws;
+use crate::chance::SeededRng;
 
 /// Where replicas may go.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Candidates {
+#[doc(alias = "StripedReplicaPlacer")]
+pub struct ReplicaPlacer {
     racks: BTreeMap<Option<String>, RackMembers>,
     unfenced: usize,
     fenced: usize,
@@ -33,26 +34,26 @@ fn only(candidates: usize) -> String {
 
 /// Why no placement exists (R2.21).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NoPlacement {
+pub enum PlacementError {
     /// Zero or fewer replicas were asked for.
     #[error("it must be at least 1")]
-    NotPositive,
+    NonPositiveFactor,
     /// Nobody could lead.
     #[error("no broker is live")]
-    NoneUnfenced,
+    AllBrokersFenced,
     /// More replicas than brokers.
     #[error("there {} that can take replicas", only(*.candidates))]
-    TooMany {
+    NotEnoughBrokers {
         /// How many there are, fenced ones included.
         candidates: usize,
     },
 }
 
-impl Candidates {
+impl ReplicaPlacer {
     /// The brokers of an image that may take replicas: all that are not shutting down or cordoned, the fenced ones as a last
     /// resort (R2.20).
     #[must_use]
-    pub fn of(image: &Image) -> Self {
+    pub fn from_image(image: &Image) -> Self {
         let mut candidates = Self::default();
         let staying = image
             .brokers
@@ -79,27 +80,27 @@ impl Candidates {
         &self,
         partitions: usize,
         replication_factor: usize,
-        draws: &mut Draws,
-    ) -> Result<Vec<Vec<BrokerId>>, NoPlacement> {
+        rng: &mut SeededRng,
+    ) -> Result<Vec<Vec<BrokerId>>, PlacementError> {
         let candidates = self.unfenced + self.fenced;
         if replication_factor == 0 {
-            return Err(NoPlacement::NotPositive);
+            return Err(PlacementError::NonPositiveFactor);
         }
         if self.unfenced == 0 {
-            return Err(NoPlacement::NoneUnfenced);
+            return Err(PlacementError::AllBrokersFenced);
         }
         if replication_factor > candidates {
-            return Err(NoPlacement::TooMany { candidates });
+            return Err(PlacementError::NotEnoughBrokers { candidates });
         }
-        let mut stripes = Stripes::over(self, draws);
+        let mut stripes = RackList::new(self, rng);
         Ok((0..partitions)
-            .map(|_| stripes.next_partition(replication_factor, draws))
+            .map(|_| stripes.next_partition(replication_factor, rng))
             .collect())
     }
 }
 
 /// Walks the racks, one step further for each partition.
-struct Stripes {
+struct RackList {
     racks: Vec<Rack>,
     /// Where the next partition starts.
     first: usize,
@@ -109,23 +110,23 @@ struct Stripes {
 }
 
 struct Rack {
-    unfenced: Ring,
-    fenced: Ring,
+    unfenced: BrokerRing,
+    fenced: BrokerRing,
 }
 
 /// Brokers of one rack in a circle. Each partition starts one further and meets each broker at most once.
-struct Ring {
+struct BrokerRing {
     brokers: Vec<BrokerId>,
     start: usize,
     taken: usize,
 }
 
-impl Ring {
-    fn over(brokers: &[BrokerId], draws: &mut Draws) -> Self {
+impl BrokerRing {
+    fn new(brokers: &[BrokerId], rng: &mut SeededRng) -> Self {
         let start = if brokers.is_empty() {
             0
         } else {
-            draws.below(brokers.len())
+            rng.below(brokers.len())
         };
         Self {
             brokers: brokers.to_vec(),
@@ -153,28 +154,28 @@ impl Ring {
     }
 }
 
-impl Stripes {
-    fn over(candidates: &Candidates, draws: &mut Draws) -> Self {
+impl RackList {
+    fn new(candidates: &ReplicaPlacer, rng: &mut SeededRng) -> Self {
         let racks: Vec<Rack> = candidates
             .racks
             .values()
             .map(|members| Rack {
-                unfenced: Ring::over(&members.unfenced, draws),
-                fenced: Ring::over(&members.fenced, draws),
+                unfenced: BrokerRing::new(&members.unfenced, rng),
+                fenced: BrokerRing::new(&members.fenced, rng),
             })
             .collect();
         Self {
-            first: draws.below(racks.len()),
+            first: rng.below(racks.len()),
             racks,
             round: 0,
             unfenced: candidates.unfenced,
         }
     }
 
-    fn next_partition(&mut self, replication_factor: usize, draws: &mut Draws) -> Vec<BrokerId> {
+    fn next_partition(&mut self, replication_factor: usize, rng: &mut SeededRng) -> Vec<BrokerId> {
         // After as many partitions as there are live brokers the same stripes would come again (R2.24).
         if self.round == self.unfenced && self.unfenced > 1 {
-            self.reshuffle(draws);
+            self.reshuffle(rng);
         }
         for rack in &mut self.racks {
             rack.unfenced.begin_partition();
@@ -207,11 +208,11 @@ impl Stripes {
             .expect("some rack has a live broker")
     }
 
-    fn reshuffle(&mut self, draws: &mut Draws) {
-        draws.shuffle(&mut self.racks);
+    fn reshuffle(&mut self, rng: &mut SeededRng) {
+        rng.shuffle(&mut self.racks);
         for rack in &mut self.racks {
-            draws.shuffle(&mut rack.unfenced.brokers);
-            draws.shuffle(&mut rack.fenced.brokers);
+            rng.shuffle(&mut rack.unfenced.brokers);
+            rng.shuffle(&mut rack.fenced.brokers);
         }
         self.round = 0;
     }
@@ -222,8 +223,8 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn candidates(brokers: &[(i32, Option<&str>, bool)]) -> Candidates {
-        let mut candidates = Candidates::default();
+    fn candidates(brokers: &[(i32, Option<&str>, bool)]) -> ReplicaPlacer {
+        let mut candidates = ReplicaPlacer::default();
         for (id, rack, fenced) in brokers {
             let members = candidates.racks.entry(rack.map(str::to_owned)).or_default();
             if *fenced {
@@ -240,18 +241,18 @@ mod tests {
     #[test]
     fn more_replicas_than_brokers_cannot_be_placed() {
         let three = candidates(&[(1, None, false), (2, None, false), (3, None, true)]);
-        let place = |factor| three.place(1, factor, &mut Draws::from_seed(0));
-        assert_eq!(place(4), Err(NoPlacement::TooMany { candidates: 3 }));
-        assert_eq!(place(0), Err(NoPlacement::NotPositive));
-        assert_eq!(place(3).unwrap().len(), 1);
+        let index = |factor| three.place(1, factor, &mut SeededRng::from_seed(0));
+        assert_eq!(index(4), Err(PlacementError::NotEnoughBrokers { candidates: 3 }));
+        assert_eq!(index(0), Err(PlacementError::NonPositiveFactor));
+        assert_eq!(index(3).unwrap().len(), 1);
     }
 
     #[test]
     fn nothing_is_placed_where_nobody_could_lead() {
         let fenced = candidates(&[(1, None, true), (2, None, true)]);
         assert_eq!(
-            fenced.place(1, 1, &mut Draws::from_seed(0)),
-            Err(NoPlacement::NoneUnfenced)
+            fenced.place(1, 1, &mut SeededRng::from_seed(0)),
+            Err(PlacementError::AllBrokersFenced)
         );
     }
 
@@ -270,8 +271,8 @@ mod tests {
                 .map(|(id, (rack, fenced))| (i32::try_from(id).unwrap(), Some(racks[*rack]), *fenced))
                 .collect();
             let candidates = candidates(&listed);
-            let placed = candidates.place(partitions, factor, &mut Draws::from_seed(seed));
-            let again = candidates.place(partitions, factor, &mut Draws::from_seed(seed));
+            let placed = candidates.place(partitions, factor, &mut SeededRng::from_seed(seed));
+            let again = candidates.place(partitions, factor, &mut SeededRng::from_seed(seed));
             prop_assert_eq!(&placed, &again, "a seed places the same way again");
             let Ok(placed) = placed else {
                 prop_assert!(candidates.unfenced == 0 || factor > listed.len());
@@ -296,7 +297,7 @@ mod tests {
         fn leaders_are_spread_evenly_over_one_rack(seed in any::<u128>(), brokers in 1_i32..8, rounds in 1_usize..6) {
             let listed: Vec<(i32, Option<&str>, bool)> = (0..brokers).map(|id| (id, None, false)).collect();
             let count = usize::try_from(brokers).unwrap();
-            let placed = candidates(&listed).place(count * rounds, 1, &mut Draws::from_seed(seed)).unwrap();
+            let placed = candidates(&listed).place(count * rounds, 1, &mut SeededRng::from_seed(seed)).unwrap();
             for id in 0..brokers {
                 let led = placed.iter().filter(|replicas| replicas[0] == BrokerId(id)).count();
                 prop_assert_eq!(led, rounds);

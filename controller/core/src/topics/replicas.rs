@@ -4,9 +4,9 @@ use ids::{BrokerId, LeaderEpoch, PartitionEpoch};
 use metadata::image::{Image, Partition};
 use metadata::record::LeaderRecovery;
 
-use super::placement::Candidates;
-use crate::chance::Draws;
-use crate::directories::Directories;
+use super::placement::ReplicaPlacer;
+use crate::chance::SeededRng;
+use crate::directories::DirectoryAssigner;
 use crate::refusal::Refusal;
 
 /// Replicas for new partitions, chosen here.
@@ -14,15 +14,15 @@ pub(super) fn place(
     image: &Image,
     partitions: usize,
     factor: usize,
-    draws: &mut Draws,
+    rng: &mut SeededRng,
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     let given = i32::try_from(factor).unwrap_or(i32::MAX);
-    let replicas = Candidates::of(image)
-        .place(partitions, factor, draws)
-        .map_err(|reason| unplaceable(given, reason.to_string()))?;
+    let replicas = ReplicaPlacer::from_image(image)
+        .place(partitions, factor, rng)
+        .map_err(|reason| invalid_replication_factor(given, reason.to_string()))?;
     let has_active = |replicas: &Vec<BrokerId>| replicas.iter().any(|id| is_active(image, *id));
     if !replicas.iter().all(has_active) {
-        return Err(unplaceable(
+        return Err(invalid_replication_factor(
             given,
             "a partition would have no live replica".to_owned(),
         ));
@@ -30,12 +30,12 @@ pub(super) fn place(
     Ok(replicas)
 }
 
-pub(super) fn unplaceable(given: i32, reason: String) -> Refusal {
+pub(super) fn invalid_replication_factor(given: i32, reason: String) -> Refusal {
     Refusal::InvalidReplicationFactor { given, reason }
 }
 
 /// Whether these replicas, chosen by a caller, can be those of a new partition.
-pub(super) fn assignable(
+pub(super) fn validate_manual_assignment(
     image: &Image,
     partition: i32,
     replicas: &[BrokerId],
@@ -48,8 +48,8 @@ pub(super) fn assignable(
     if !replicas.is_empty() && replicas.len() != factor {
         return invalid(&format!("it has {} replicas, not {factor}", replicas.len()));
     }
-    if let Some(why) = unfit(image, replicas, &[]) {
-        return invalid(&why);
+    if let Some(cause) = invalid_replicas_reason(image, replicas, &[]) {
+        return invalid(&cause);
     }
     if !replicas.iter().any(|id| is_active(image, *id)) {
         return invalid("none of its brokers is live");
@@ -58,7 +58,11 @@ pub(super) fn assignable(
 }
 
 /// Why a partition that has the replicas `held` cannot have these, if it cannot.
-pub(crate) fn unfit(image: &Image, replicas: &[BrokerId], held: &[BrokerId]) -> Option<String> {
+pub(crate) fn invalid_replicas_reason(
+    image: &Image,
+    replicas: &[BrokerId],
+    current: &[BrokerId],
+) -> Option<String> {
     for (at, id) in replicas.iter().enumerate() {
         if !image.brokers.contains_key(id) {
             return Some(format!("broker {id} is not registered"));
@@ -66,7 +70,7 @@ pub(crate) fn unfit(image: &Image, replicas: &[BrokerId], held: &[BrokerId]) -> 
         if replicas[..at].contains(id) {
             return Some(format!("broker {id} is given twice"));
         }
-        if !held.contains(id) && image.is_cordoned(*id) {
+        if !current.contains(id) && image.is_cordoned(*id) {
             return Some(format!("broker {id} is cordoned"));
         }
     }
@@ -78,20 +82,20 @@ fn is_active(image: &Image, id: BrokerId) -> bool {
 }
 
 /// R2.5, R3.80.
-pub(super) fn initial(
+pub(super) fn initial_partition_state(
     image: &Image,
     replicas: Vec<BrokerId>,
-    directories: &mut Directories<'_>,
+    directories: &mut DirectoryAssigner<'_>,
 ) -> Partition {
-    let in_sync: Vec<BrokerId> = replicas
+    let isr: Vec<BrokerId> = replicas
         .iter()
         .copied()
         .filter(|id| is_active(image, *id))
         .collect();
     Partition {
-        directories: replicas.iter().map(|id| directories.for_new(*id)).collect(),
-        leader: in_sync.first().copied(),
-        isr: in_sync,
+        directories: replicas.iter().map(|id| directories.assign(*id)).collect(),
+        leader: isr.first().copied(),
+        isr,
         replicas,
         elr: Vec::new(),
         last_known_leader: None,

@@ -1,5 +1,5 @@
 //! Who has a vote in the quorum (R5.12–R5.16). An operator changes what a controller has a claim to, in [`wishes`]; whoever
-//! leads makes the votes follow the claims, one step at a time, in [`steps`]. Both stand in the log, so the next leader goes on.
+//! leads makes the votes follow the claims, one step at a time, in [`reconcile`]. Both stand in the log, so the next leader goes on.
 //!
 //! ```text
 //!  it calls ─► Learner ── claims a vote, has caught up, answers ──► Voter

@@ -2,77 +2,98 @@
 
 use ids::ControllerId;
 
-use super::seats::{Claim, Part, Seat, Sighting, Situation};
+use super::seats::{DesiredRole, MemberRole, MembershipView, ProbedController, QuorumMember};
 use crate::mutants::{self, Mutant};
 
 /// What a leader does next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum ReconcileStep {
     /// This is a controller's seat from now on; `None` forgets it.
-    Seat(ControllerId, Option<Seat>),
+    SetMember(ControllerId, Option<QuorumMember>),
     /// The leader itself was removed: another one takes its vote.
-    HandOver,
+    TransferLeadership,
 }
 
 /// The next step, if any is due and safe.
 #[must_use]
-pub fn next(now: &Situation) -> Option<Step> {
-    let mut seated = now.seats.iter();
-    let mut strangers = now.sighted.iter().filter(|(id, _)| !now.seats.contains_key(id));
-    let is_removed = now.seats.get(&now.leader)?.claim != Claim::Vote;
-    seated
-        .find_map(|(id, seat)| for_seat(now, *id, seat))
-        .or_else(|| strangers.find_map(|(id, seen)| welcome(now, *id, seen.as_ref()?)))
-        .or_else(|| is_removed.then_some(Step::HandOver))
+pub fn next_step(view: &MembershipView) -> Option<ReconcileStep> {
+    let mut known = view.members.iter();
+    let mut unknown = view
+        .probed
+        .iter()
+        .filter(|(id, _)| !view.members.contains_key(id));
+    let is_removed = view.members.get(&view.leader)?.desired_role != DesiredRole::Vote;
+    known
+        .find_map(|(id, member)| reconcile_member(view, *id, member))
+        .or_else(|| unknown.find_map(|(id, probed)| admit_new_controller(view, *id, probed.as_ref()?)))
+        .or_else(|| is_removed.then_some(ReconcileStep::TransferLeadership))
 }
 
-fn welcome(now: &Situation, id: ControllerId, seen: &Sighting) -> Option<Step> {
-    let seat = Seat {
-        address: seen.address.clone(),
-        directory: seen.directory.clone(),
-        part: Part::Learner,
-        claim: configured(now, id, seen),
+fn admit_new_controller(
+    view: &MembershipView,
+    id: ControllerId,
+    probed: &ProbedController,
+) -> Option<ReconcileStep> {
+    let member = QuorumMember {
+        address: probed.address.clone(),
+        directory: probed.directory.clone(),
+        role: MemberRole::Learner,
+        desired_role: configured_role(view, id, probed),
     };
-    (!seen.believes_in_a_vote).then_some(Step::Seat(id, Some(seat)))
+    (!probed.claims_to_be_voter).then_some(ReconcileStep::SetMember(id, Some(member)))
 }
 
 /// The claim of one of whom no operator has spoken.
-fn configured(now: &Situation, id: ControllerId, seen: &Sighting) -> Claim {
-    match seen.is_listed || seen.auto_join || now.listed.contains(&id) {
-        true => Claim::Vote,
-        false => Claim::Observe,
+fn configured_role(view: &MembershipView, id: ControllerId, probed: &ProbedController) -> DesiredRole {
+    match probed.is_static_voter || probed.auto_join || view.static_voters.contains(&id) {
+        true => DesiredRole::Vote,
+        false => DesiredRole::Observe,
     }
 }
 
-fn for_seat(now: &Situation, id: ControllerId, seat: &Seat) -> Option<Step> {
-    let is_spared = || seat.part != Part::Voter || now.goes_on_with(|other, _| other != id);
-    let is_silent = !now.answering.contains(&id);
-    let playing = |part| Seat { part, ..seat.clone() };
-    if seat.part == Part::Voter && seat.claim != Claim::Vote && id != now.leader && is_spared() {
-        return Some(Step::Seat(id, Some(playing(Part::Learner))));
+fn reconcile_member(view: &MembershipView, id: ControllerId, member: &QuorumMember) -> Option<ReconcileStep> {
+    let can_remove = || member.role != MemberRole::Voter || view.has_majority_with(|other, _| other != id);
+    let is_unresponsive = !view.responsive.contains(&id);
+    let with_role = |role| QuorumMember {
+        role,
+        ..member.clone()
+    };
+    if member.role == MemberRole::Voter
+        && member.desired_role != DesiredRole::Vote
+        && id != view.leader
+        && can_remove()
+    {
+        return Some(ReconcileStep::SetMember(id, Some(with_role(MemberRole::Learner))));
     }
-    let after = match now.sighted.get(&id)? {
-        Some(seen) if seen.directory == seat.directory => Some(present(now, id, seat, seen)),
-        Some(seen) if is_silent && !seen.believes_in_a_vote && is_spared() => Some(succeeded(seat, seen)),
-        None if is_silent && seat.part != Part::Voter => match seat.claim {
-            Claim::Vote => return None,
-            Claim::Observe => None,
-            Claim::Removed => Some(playing(Part::Vacant)),
+    let after = match view.probed.get(&id)? {
+        Some(probed) if probed.directory == member.directory => Some(update_member(view, id, member, probed)),
+        Some(probed) if is_unresponsive && !probed.claims_to_be_voter && can_remove() => {
+            Some(replace_directory(member, probed))
+        }
+        None if is_unresponsive && member.role != MemberRole::Voter => match member.desired_role {
+            DesiredRole::Vote => return None,
+            DesiredRole::Observe => None,
+            DesiredRole::Removed => Some(with_role(MemberRole::Vacant)),
         },
         Some(_) | None => return None,
     };
-    (after.as_ref() != Some(seat)).then_some(Step::Seat(id, after))
+    (after.as_ref() != Some(member)).then_some(ReconcileStep::SetMember(id, after))
 }
 
 /// The seat of one that is there on its own disk, with one thing changed at most.
-fn present(now: &Situation, id: ControllerId, seat: &Seat, seen: &Sighting) -> Seat {
-    let is_fit = now.is_fit(id) || mutants::is_selected(Mutant::SilentNewcomerCounted);
-    let mut after = seat.clone();
-    match (seat.part, seat.claim) {
-        _ if seat.address != seen.address => after.address.clone_from(&seen.address),
-        (Part::Vacant, _) => after.part = Part::Learner,
-        (Part::Learner, Claim::Observe) => after.claim = configured(now, id, seen),
-        (Part::Learner, Claim::Vote) if is_fit => after.part = Part::Voter,
+fn update_member(
+    view: &MembershipView,
+    id: ControllerId,
+    member: &QuorumMember,
+    probed: &ProbedController,
+) -> QuorumMember {
+    let is_promotable = view.is_promotable(id) || mutants::is_selected(Mutant::SilentNewcomerCounted);
+    let mut after = member.clone();
+    match (member.role, member.desired_role) {
+        _ if member.address != probed.address => after.address.clone_from(&probed.address),
+        (MemberRole::Vacant, _) => after.role = MemberRole::Learner,
+        (MemberRole::Learner, DesiredRole::Observe) => after.desired_role = configured_role(view, id, probed),
+        (MemberRole::Learner, DesiredRole::Vote) if is_promotable => after.role = MemberRole::Voter,
         _ => {}
     }
     after
@@ -80,11 +101,15 @@ fn present(now: &Situation, id: ControllerId, seat: &Seat, seen: &Sighting) -> S
 
 /// A new incarnation inherits the claim, and nothing that the old one had acknowledged: the seat is vacant in between. A new disk
 /// that asks to join is a new controller (BC-030).
-fn succeeded(seat: &Seat, seen: &Sighting) -> Seat {
-    Seat {
-        address: seen.address.clone(),
-        directory: seen.directory.clone(),
-        part: Part::Vacant,
-        claim: if seen.auto_join { Claim::Vote } else { seat.claim },
+fn replace_directory(member: &QuorumMember, probed: &ProbedController) -> QuorumMember {
+    QuorumMember {
+        address: probed.address.clone(),
+        directory: probed.directory.clone(),
+        role: MemberRole::Vacant,
+        desired_role: if probed.auto_join {
+            DesiredRole::Vote
+        } else {
+            member.desired_role
+        },
     }
 }

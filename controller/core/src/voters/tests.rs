@@ -2,190 +2,208 @@
 
 use ids::ControllerId;
 
-use super::seats::{Claim, Part, Seat, Sighting, Situation};
-use super::steps::{Step, next};
-use super::wishes::{Change, Wish};
+use super::seats::{DesiredRole, MemberRole, MembershipView, ProbedController, QuorumMember};
+use super::steps::{ReconcileStep, next_step};
+use super::wishes::{VoterChange, VoterRequest};
 use crate::refusal::Refusal;
 
 const NOTHING: [&str; 0] = [];
 
-fn on(directory: &str) -> Sighting {
-    Sighting {
+fn probed_on(directory: &str) -> ProbedController {
+    ProbedController {
         directory: directory.into(),
-        ..Sighting::default()
+        ..ProbedController::default()
     }
 }
 
-fn joining(directory: &str) -> Sighting {
-    Sighting {
+fn joining(directory: &str) -> ProbedController {
+    ProbedController {
         auto_join: true,
-        ..on(directory)
+        ..probed_on(directory)
     }
 }
 
 /// So many static voters, which all answer; the first leads.
-fn quorum(voters: i32) -> Situation {
+fn quorum(voters: i32) -> MembershipView {
     let ids = || (1..=voters).map(ControllerId);
-    let seat = Seat {
+    let member = QuorumMember {
         address: String::new(),
         directory: "old".into(),
-        part: Part::Voter,
-        claim: Claim::Vote,
+        role: MemberRole::Voter,
+        desired_role: DesiredRole::Vote,
     };
-    Situation {
+    MembershipView {
         leader: ControllerId(1),
-        seats: ids().map(|id| (id, seat.clone())).collect(),
-        listed: ids().collect(),
-        is_listed_only: true,
-        answering: ids().collect(),
-        steady: [].into(),
-        sighted: [].into(),
+        members: ids().map(|id| (id, member.clone())).collect(),
+        static_voters: ids().collect(),
+        is_static_config: true,
+        responsive: ids().collect(),
+        caught_up: [].into(),
+        probed: [].into(),
     }
 }
 
-impl Situation {
-    fn put(&mut self, id: ControllerId, seat: Option<Seat>) {
-        self.seats.remove(&id);
-        self.seats.extend(seat.map(|seat| (id, seat)));
+impl MembershipView {
+    fn set_member(&mut self, id: ControllerId, member: Option<QuorumMember>) {
+        self.members.remove(&id);
+        self.members.extend(member.map(|member| (id, member)));
     }
 
     /// Takes every step that is due.
-    fn steps(&mut self) -> Vec<String> {
+    fn reconcile(&mut self) -> Vec<String> {
         let mut taken = Vec::new();
-        while let Some(Step::Seat(id, seat)) = next(self) {
-            taken.push(match &seat {
-                Some(seat) => format!("{id} {} {:?} {:?}", seat.directory, seat.part, seat.claim),
+        while let Some(ReconcileStep::SetMember(id, member)) = next_step(self) {
+            taken.push(match &member {
+                Some(member) => format!(
+                    "{id} {} {:?} {:?}",
+                    member.directory, member.role, member.desired_role
+                ),
                 None => format!("{id} is forgotten"),
             });
-            self.put(id, seat);
+            self.set_member(id, member);
         }
         taken
     }
 
-    fn sees(&mut self, id: i32, seen: Sighting) -> Vec<String> {
-        self.sighted.insert(ControllerId(id), Some(seen));
-        self.steps()
+    fn probe_finds(&mut self, id: i32, probed: ProbedController) -> Vec<String> {
+        self.probed.insert(ControllerId(id), Some(probed));
+        self.reconcile()
     }
 
-    fn misses(&mut self, id: i32) -> Vec<String> {
-        self.answering.remove(&ControllerId(id));
-        self.sighted.insert(ControllerId(id), None);
-        self.steps()
+    fn probe_fails(&mut self, id: i32) -> Vec<String> {
+        self.responsive.remove(&ControllerId(id));
+        self.probed.insert(ControllerId(id), None);
+        self.reconcile()
     }
 
-    fn fills(&mut self, id: i32) -> Vec<String> {
-        self.answering.insert(ControllerId(id));
-        self.steady.insert(ControllerId(id));
-        self.steps()
+    fn catch_up(&mut self, id: i32) -> Vec<String> {
+        self.responsive.insert(ControllerId(id));
+        self.caught_up.insert(ControllerId(id));
+        self.reconcile()
     }
 
-    fn is_asked(&mut self, change: Change, id: i32, directory: &str) -> Result<Vec<String>, Refusal> {
-        let wish = Wish {
+    fn request(&mut self, change: VoterChange, id: i32, directory: &str) -> Result<Vec<String>, Refusal> {
+        let request = VoterRequest {
             change,
             controller: ControllerId(id),
             directory: Some(directory.into()),
         };
-        self.put(wish.controller, wish.judge(self)?);
-        Ok(self.steps())
+        self.set_member(request.controller, request.validate(self)?);
+        Ok(self.reconcile())
     }
 
     #[track_caller]
-    fn refuses(&mut self, change: Change, id: i32, directory: &str, words: &str) {
-        let refusal = format!("{:?}", self.is_asked(change, id, directory).unwrap_err());
-        assert!(refusal.contains(words), "{refusal}");
+    fn assert_rejected(&mut self, change: VoterChange, id: i32, directory: &str, expected: &str) {
+        let refusal = format!("{:?}", self.request(change, id, directory).unwrap_err());
+        assert!(refusal.contains(expected), "{refusal}");
     }
 }
 
 #[test]
 fn a_newcomer_votes_only_when_it_has_caught_up_and_still_answers() {
-    let mut now = quorum(1);
-    assert_eq!(now.sees(2, joining("new")), ["2 new Learner Vote"]);
-    now.steady.insert(ControllerId(2));
-    assert_eq!(now.steps(), NOTHING, "no heartbeat is answered");
-    now.misses(2);
-    assert_eq!(now.fills(2), NOTHING, "it did not answer when it was looked for");
-    assert_eq!(now.sees(2, joining("new")), ["2 new Voter Vote"]);
+    let mut view = quorum(1);
+    assert_eq!(view.probe_finds(2, joining("new")), ["2 new Learner Vote"]);
+    view.caught_up.insert(ControllerId(2));
+    assert_eq!(view.reconcile(), NOTHING, "no heartbeat is answered");
+    view.probe_fails(2);
+    assert_eq!(
+        view.catch_up(2),
+        NOTHING,
+        "it did not answer when it was looked for"
+    );
+    assert_eq!(view.probe_finds(2, joining("new")), ["2 new Voter Vote"]);
 }
 
 #[test]
 fn an_observer_waits_to_be_added_and_is_forgotten_when_it_goes() {
-    let mut now = quorum(3);
-    now.refuses(Change::Add, 4, "new", "StaticVoters");
-    assert_eq!(now.sees(4, on("new")), ["4 new Learner Observe"]);
-    now.refuses(Change::Add, 5, "new", "does not follow");
-    now.answering.insert(ControllerId(4));
-    now.refuses(Change::Add, 4, "new", "not caught up");
-    assert_eq!(now.fills(4), NOTHING);
-    now.refuses(Change::Add, 4, "other", "has directory new");
-    assert_eq!(now.clone().misses(4), ["4 is forgotten"]);
-    assert_eq!(now.is_asked(Change::Add, 4, "new").unwrap(), ["4 new Voter Vote"]);
-    now.refuses(Change::Add, 4, "other", "DuplicateVoter");
+    let mut view = quorum(3);
+    view.assert_rejected(VoterChange::Add, 4, "new", "StaticVoters");
+    assert_eq!(view.probe_finds(4, probed_on("new")), ["4 new Learner Observe"]);
+    view.assert_rejected(VoterChange::Add, 5, "new", "does not follow");
+    view.responsive.insert(ControllerId(4));
+    view.assert_rejected(VoterChange::Add, 4, "new", "not caught up");
+    assert_eq!(view.catch_up(4), NOTHING);
+    view.assert_rejected(VoterChange::Add, 4, "other", "has directory new");
+    assert_eq!(view.clone().probe_fails(4), ["4 is forgotten"]);
+    assert_eq!(
+        view.request(VoterChange::Add, 4, "new").unwrap(),
+        ["4 new Voter Vote"]
+    );
+    view.assert_rejected(VoterChange::Add, 4, "other", "DuplicateVoter");
 }
 
 #[test]
 fn one_that_was_removed_stays_out_whatever_is_configured() {
-    let mut now = quorum(3);
-    now.refuses(Change::Remove, 3, "other", "VoterNotFound");
+    let mut view = quorum(3);
+    view.assert_rejected(VoterChange::Remove, 3, "other", "VoterNotFound");
     assert_eq!(
-        now.is_asked(Change::Remove, 3, "old").unwrap(),
+        view.request(VoterChange::Remove, 3, "old").unwrap(),
         ["3 old Learner Removed"]
     );
-    now.refuses(Change::Remove, 3, "old", "VoterNotFound");
-    assert_eq!(now.misses(3), ["3 old Vacant Removed"]);
-    assert_eq!(now.sees(3, joining("old")), ["3 old Learner Removed"]);
-    assert_eq!(now.fills(3), NOTHING);
-    now.misses(3);
+    view.assert_rejected(VoterChange::Remove, 3, "old", "VoterNotFound");
+    assert_eq!(view.probe_fails(3), ["3 old Vacant Removed"]);
+    assert_eq!(view.probe_finds(3, joining("old")), ["3 old Learner Removed"]);
+    assert_eq!(view.catch_up(3), NOTHING);
+    view.probe_fails(3);
     assert_eq!(
-        now.sees(3, on("new")),
+        view.probe_finds(3, probed_on("new")),
         ["3 new Vacant Removed", "3 new Learner Removed"]
     );
     assert_eq!(
-        now.sees(3, joining("next")),
+        view.probe_finds(3, joining("next")),
         ["3 next Vacant Vote", "3 next Learner Vote"]
     );
 }
 
 #[test]
 fn a_new_disk_takes_the_seat_of_a_silent_one_while_the_others_can_go_on() {
-    let mut now = quorum(3);
-    assert_eq!(now.sees(3, on("new")), NOTHING, "the old one answers");
-    now.misses(2);
-    now.misses(3);
-    assert_eq!(now.sees(3, on("new")), NOTHING, "the leader would be alone");
-    assert_eq!(now.fills(2), ["3 new Vacant Vote", "3 new Learner Vote"]);
-    assert_eq!(now.fills(3), ["3 new Voter Vote"]);
-    now.misses(3);
-    let former = Sighting {
-        believes_in_a_vote: true,
+    let mut view = quorum(3);
+    assert_eq!(
+        view.probe_finds(3, probed_on("new")),
+        NOTHING,
+        "the old one answers"
+    );
+    view.probe_fails(2);
+    view.probe_fails(3);
+    assert_eq!(
+        view.probe_finds(3, probed_on("new")),
+        NOTHING,
+        "the leader would be alone"
+    );
+    assert_eq!(view.catch_up(2), ["3 new Vacant Vote", "3 new Learner Vote"]);
+    assert_eq!(view.catch_up(3), ["3 new Voter Vote"]);
+    view.probe_fails(3);
+    let former = ProbedController {
+        claims_to_be_voter: true,
         ..joining("old")
     };
-    assert_eq!(now.sees(3, former.clone()), NOTHING);
-    assert_eq!(now.sees(4, former), NOTHING);
+    assert_eq!(view.probe_finds(3, former.clone()), NOTHING);
+    assert_eq!(view.probe_finds(4, former), NOTHING);
 }
 
 #[test]
 fn no_removal_takes_the_majority_and_a_leader_hands_over_first() {
-    quorum(1).refuses(Change::Remove, 1, "old", "the only voter");
-    let mut now = quorum(3);
-    now.misses(3);
-    now.refuses(Change::Remove, 2, "old", "no majority");
-    now.is_asked(Change::Remove, 3, "old").unwrap();
-    assert_eq!(now.is_asked(Change::Remove, 1, "old").unwrap(), NOTHING);
-    assert_eq!(next(&now), Some(Step::HandOver));
-    now.refuses(Change::Remove, 2, "old", "no majority");
-    now.leader = ControllerId(2);
-    assert_eq!(now.steps(), ["1 old Learner Removed"]);
+    quorum(1).assert_rejected(VoterChange::Remove, 1, "old", "the only voter");
+    let mut view = quorum(3);
+    view.probe_fails(3);
+    view.assert_rejected(VoterChange::Remove, 2, "old", "no majority");
+    view.request(VoterChange::Remove, 3, "old").unwrap();
+    assert_eq!(view.request(VoterChange::Remove, 1, "old").unwrap(), NOTHING);
+    assert_eq!(next_step(&view), Some(ReconcileStep::TransferLeadership));
+    view.assert_rejected(VoterChange::Remove, 2, "old", "no majority");
+    view.leader = ControllerId(2);
+    assert_eq!(view.reconcile(), ["1 old Learner Removed"]);
 }
 
 #[test]
 fn only_one_that_is_gone_for_good_is_unregistered() {
-    let mut now = quorum(3);
-    now.refuses(Change::Unregister, 3, "", "is a voter");
-    now.is_asked(Change::Remove, 3, "old").unwrap();
-    now.refuses(Change::Unregister, 3, "", "still runs");
-    now.misses(3);
-    now.refuses(Change::Unregister, 3, "", "controller.quorum.voters");
-    now.listed.clear();
-    now.is_asked(Change::Unregister, 3, "").unwrap();
-    now.refuses(Change::Unregister, 3, "", "ControllerNotRegistered");
+    let mut view = quorum(3);
+    view.assert_rejected(VoterChange::Unregister, 3, "", "is a voter");
+    view.request(VoterChange::Remove, 3, "old").unwrap();
+    view.assert_rejected(VoterChange::Unregister, 3, "", "still runs");
+    view.probe_fails(3);
+    view.assert_rejected(VoterChange::Unregister, 3, "", "controller.quorum.voters");
+    view.static_voters.clear();
+    view.request(VoterChange::Unregister, 3, "").unwrap();
+    view.assert_rejected(VoterChange::Unregister, 3, "", "ControllerNotRegistered");
 }

@@ -2,12 +2,12 @@
 
 use ids::ControllerId;
 
-use super::seats::{Claim, Part, Seat, Seats, Situation};
+use super::seats::{DesiredRole, MemberRole, MembershipView, QuorumMember, QuorumMembers};
 use crate::refusal::Refusal;
 
 /// What is to become of a controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change {
+pub enum VoterChange {
     /// It gets a vote.
     Add,
     /// It loses its vote, until it is added.
@@ -18,121 +18,137 @@ pub enum Change {
 
 /// What an operator asks.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wish {
+pub struct VoterRequest {
     /// What.
-    pub change: Change,
+    pub change: VoterChange,
     /// Of whom.
     pub controller: ControllerId,
     /// Of which incarnation; `None` is the one that has the seat.
     pub directory: Option<String>,
 }
 
-impl Wish {
+impl VoterRequest {
     /// The controller's seat once the wish is written down.
     ///
     /// # Errors
     /// Why it is not granted.
-    pub fn judge(&self, now: &Situation) -> Result<Option<Seat>, Refusal> {
-        let (id, seat) = (self.controller, now.seats.get(&self.controller));
+    pub fn validate(&self, view: &MembershipView) -> Result<Option<QuorumMember>, Refusal> {
+        let (id, member) = (self.controller, view.members.get(&self.controller));
         match self.change {
-            Change::Unregister => unregister(now, id, seat).map(|()| None),
-            _ if seat.is_none() && is_static(now) => Err(Refusal::StaticVoters(id)),
-            Change::Add => self.add(now, seat).map(Some),
-            Change::Remove => self.remove(now, seat).map(Some),
+            VoterChange::Unregister => validate_unregister(view, id, member).map(|()| None),
+            _ if member.is_none() && is_static(view) => Err(Refusal::StaticVoters(id)),
+            VoterChange::Add => self.validate_add(view, member).map(Some),
+            VoterChange::Remove => self.validate_remove(view, member).map(Some),
         }
     }
 
     /// Whether it is written down, and the votes have followed.
     #[must_use]
-    pub fn is_fulfilled(&self, seats: &Seats) -> bool {
-        let seat = seats.get(&self.controller);
+    pub fn is_complete(&self, members: &QuorumMembers) -> bool {
+        let member = members.get(&self.controller);
         match self.change {
-            Change::Add => seat.is_some_and(|seat| (seat.part, seat.claim) == (Part::Voter, Claim::Vote)),
-            Change::Remove => !seat.is_some_and(Seat::counts),
-            Change::Unregister => seat.is_none(),
+            VoterChange::Add => member.is_some_and(|member| {
+                (member.role, member.desired_role) == (MemberRole::Voter, DesiredRole::Vote)
+            }),
+            VoterChange::Remove => !member.is_some_and(QuorumMember::is_or_will_be_voter),
+            VoterChange::Unregister => member.is_none(),
         }
     }
 
     /// Why this seat is not the one that is meant, if it is not.
-    fn other_than(&self, seat: &Seat) -> Option<String> {
+    fn directory_mismatch(&self, member: &QuorumMember) -> Option<String> {
         let given = self
             .directory
             .as_ref()
-            .filter(|given| **given != seat.directory)?;
+            .filter(|given| **given != member.directory)?;
         Some(format!(
             "controller {} has directory {}, not {given}",
-            self.controller, seat.directory
+            self.controller, member.directory
         ))
     }
 
-    fn add(&self, now: &Situation, seat: Option<&Seat>) -> Result<Seat, Refusal> {
+    fn validate_add(
+        &self,
+        view: &MembershipView,
+        member: Option<&QuorumMember>,
+    ) -> Result<QuorumMember, Refusal> {
         let id = self.controller;
-        if self.is_fulfilled(&now.seats) {
+        if self.is_complete(&view.members) {
             return Err(Refusal::DuplicateVoter(id));
         }
-        let Some(seat) = seat.filter(|_| now.answering.contains(&id)) else {
+        let Some(member) = member.filter(|_| view.responsive.contains(&id)) else {
             return Err(Refusal::VotersNotYet(format!(
                 "controller {id} does not follow the quorum; start it with controller.quorum.bootstrap.servers, and see its log"
             )));
         };
-        if let Some(why) = self.other_than(seat) {
-            return Err(Refusal::VotersNotYet(why));
+        if let Some(reason) = self.directory_mismatch(member) {
+            return Err(Refusal::VotersNotYet(reason));
         }
-        if seat.part != Part::Voter && !now.is_fit(id) {
+        if member.role != MemberRole::Voter && !view.is_promotable(id) {
             return Err(Refusal::VotersNotYet(format!(
                 "controller {id} has not caught up yet"
             )));
         }
-        let claim = Claim::Vote;
-        Ok(Seat {
-            claim,
-            ..seat.clone()
+        let desired_role = DesiredRole::Vote;
+        Ok(QuorumMember {
+            desired_role,
+            ..member.clone()
         })
     }
 
-    fn remove(&self, now: &Situation, seat: Option<&Seat>) -> Result<Seat, Refusal> {
+    fn validate_remove(
+        &self,
+        view: &MembershipView,
+        member: Option<&QuorumMember>,
+    ) -> Result<QuorumMember, Refusal> {
         let id = self.controller;
-        let Some(seat) = seat.filter(|seat| seat.counts()) else {
+        let Some(member) = member.filter(|member| member.is_or_will_be_voter()) else {
             return Err(Refusal::VoterNotFound(format!("controller {id} has no vote")));
         };
-        if let Some(why) = self.other_than(seat) {
-            return Err(Refusal::VoterNotFound(why));
+        if let Some(reason) = self.directory_mismatch(member) {
+            return Err(Refusal::VoterNotFound(reason));
         }
-        if !now
-            .seats
+        if !view
+            .members
             .iter()
-            .any(|(other, seat)| *other != id && seat.counts())
+            .any(|(other, member)| *other != id && member.is_or_will_be_voter())
         {
             return Err(Refusal::VoterNotFound(format!(
                 "controller {id} is the only voter"
             )));
         }
-        if !now.goes_on_with(|other, seat| other != id && seat.claim == Claim::Vote) {
+        if !view.has_majority_with(|other, member| other != id && member.desired_role == DesiredRole::Vote) {
             return Err(Refusal::VotersNotYet(format!(
                 "without controller {id} no majority of the voters answers; first bring back those that are silent, or remove them"
             )));
         }
-        let claim = Claim::Removed;
-        Ok(Seat {
-            claim,
-            ..seat.clone()
+        let desired_role = DesiredRole::Removed;
+        Ok(QuorumMember {
+            desired_role,
+            ..member.clone()
         })
     }
 }
 
 /// A quorum is what Kafka calls static until the first controller comes or goes.
-fn is_static(now: &Situation) -> bool {
-    now.is_listed_only && now.seats.keys().eq(&now.listed) && now.seats.values().all(Seat::counts)
+fn is_static(view: &MembershipView) -> bool {
+    view.is_static_config
+        && view.members.keys().eq(&view.static_voters)
+        && view.members.values().all(QuorumMember::is_or_will_be_voter)
 }
 
-fn unregister(now: &Situation, id: ControllerId, seat: Option<&Seat>) -> Result<(), Refusal> {
-    let why = match seat.ok_or(Refusal::ControllerNotRegistered(id))? {
-        seat if seat.counts() => "is a voter; remove it first",
-        _ if now.answering.contains(&id) => "still runs; stop it first",
-        _ if now.listed.contains(&id) => {
+fn validate_unregister(
+    view: &MembershipView,
+    id: ControllerId,
+    member: Option<&QuorumMember>,
+) -> Result<(), Refusal> {
+    let reason = match member.ok_or(Refusal::ControllerNotRegistered(id))? {
+        member if member.is_or_will_be_voter() => "is a voter; remove it first",
+        _ if view.responsive.contains(&id) => "still runs; stop it first",
+        _ if view.static_voters.contains(&id) => {
             "would be counted on again; take it out of controller.quorum.voters first"
         }
         _ => return Ok(()),
     };
-    Err(Refusal::InvalidRequest(format!("controller {id} {why}")))
+    Err(Refusal::InvalidRequest(format!("controller {id} {reason}")))
 }

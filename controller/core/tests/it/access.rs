@@ -1,12 +1,12 @@
 //! Who may change rules, quotas and credentials, and how much at once.
 
 use controller_core::command::{
-    AlterClientQuotas, AlterUserScramCredentials, Command, CreateAcls, DeleteAcls, GivenAcl, Reply,
+    AlterClientQuotas, AlterUserScramCredentials, Command, CreateAcls, DeleteAcls, RawAcl, Reply,
     ScramUpsertion,
 };
 use controller_core::decide::decide;
-use controller_core::decision::{Decision, View};
-use controller_core::liveness::Liveness;
+use controller_core::decision::{Decision, DecisionContext};
+use controller_core::liveness::BrokerLiveness;
 use controller_core::refusal::Refusal;
 use controller_core::requester::Requester;
 use ids::Moment;
@@ -18,14 +18,14 @@ use metadata::image::Image;
 use metadata::principal::Principal;
 use metadata::record::Record;
 
-use crate::world::{World, settings};
+use crate::world::{Fixture, settings};
 
 const AUTHORIZER: (&str, &str) = (
     "authorizer.class.name",
     "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 );
 
-fn rule(name: &str, principal: &str, operation: Operation) -> Acl {
+fn topic_acl(name: &str, principal: &str, operation: Operation) -> Acl {
     Acl {
         resource_type: ResourceType::Topic,
         pattern_type: PatternType::Literal,
@@ -37,8 +37,8 @@ fn rule(name: &str, principal: &str, operation: Operation) -> Acl {
     }
 }
 
-fn given(name: &str, host: &str) -> GivenAcl {
-    GivenAcl {
+fn raw_acl(name: &str, host: &str) -> RawAcl {
+    RawAcl {
         resource_type: 2,
         pattern_type: 3,
         name: name.to_owned(),
@@ -50,20 +50,20 @@ fn given(name: &str, host: &str) -> GivenAcl {
 }
 
 /// What comes of a command of alice.
-fn asked_by_alice(image: &Image, command: &Command) -> Result<Decision, Refusal> {
+fn decide_as_alice(image: &Image, command: &Command) -> Result<Decision, Refusal> {
     let alice = Requester {
         principal: Principal::user("alice"),
         host: [127, 0, 0, 1].into(),
         client_id: String::new(),
     };
-    let view = View {
+    let view = DecisionContext {
         image,
         settings: &settings(&[AUTHORIZER]),
         now: Moment::default(),
         requester: Some(&alice),
-        allowance: Default::default(),
+        mutation_quota: Default::default(),
     };
-    decide(&view, &Liveness::default(), command)
+    decide(&view, &BrokerLiveness::default(), command)
 }
 
 fn commands() -> [(Command, Operation); 4] {
@@ -95,25 +95,25 @@ fn each_command_needs_its_operation_on_the_cluster_and_no_other() {
     for (command, needed) in commands() {
         for allowed in [Operation::Alter, Operation::AlterConfigs, Operation::Describe] {
             let mut image = Image::default();
-            let rule = Acl {
+            let acl = Acl {
                 resource_type: ResourceType::Cluster,
-                ..rule(CLUSTER_NAME, "User:alice", allowed)
+                ..topic_acl(CLUSTER_NAME, "User:alice", allowed)
             };
-            image.replay(&Record::AclAdded(rule)).unwrap();
+            image.replay(&Record::AclAdded(acl)).unwrap();
             let expected = match allowed == needed {
                 true => None,
                 false => Some(Refusal::ClusterAuthorizationFailed(needed)),
             };
-            assert_eq!(asked_by_alice(&image, &command).err(), expected, "{command:?}");
+            assert_eq!(decide_as_alice(&image, &command).err(), expected, "{command:?}");
         }
     }
 }
 
 #[test]
 fn a_rule_about_anything_spoils_the_others() {
-    let mut world = World::new(settings(&[AUTHORIZER]));
-    let good = given("orders", "*");
-    let spoilt: [fn(&mut GivenAcl); 5] = [
+    let mut fixture = Fixture::new(settings(&[AUTHORIZER]));
+    let good = raw_acl("orders", "*");
+    let spoilt: [fn(&mut RawAcl); 5] = [
         |acl| acl.resource_type = 1,
         |acl| acl.pattern_type = 1,
         |acl| acl.pattern_type = 2,
@@ -126,35 +126,38 @@ fn a_rule_about_anything_spoils_the_others() {
         let command = Command::CreateAcls(CreateAcls {
             acls: vec![good.clone(), bad],
         });
-        assert!(matches!(world.ask(command), Err(Refusal::InvalidRequest(_))));
-        assert!(world.image().security.acls.is_empty());
+        assert!(matches!(fixture.call(command), Err(Refusal::InvalidRequest(_))));
+        assert!(fixture.image().security.acls.is_empty());
     }
 }
 
 #[test]
 fn ranges_of_addresses_need_nodes_that_know_them() {
-    let mut world = World::new(settings(&[AUTHORIZER]));
+    let mut fixture = Fixture::new(settings(&[AUTHORIZER]));
     let create = |host| {
         Command::CreateAcls(CreateAcls {
-            acls: vec![given("orders", host)],
+            acls: vec![raw_acl("orders", host)],
         })
     };
-    let mut image = world.image().clone();
+    let mut image = fixture.image().clone();
     let older = Record::FeatureLevelSet {
         name: METADATA_VERSION.to_owned(),
         level: 31,
     };
     image.replay(&older).unwrap();
     assert_eq!(
-        world.ask(create("10.0.0.0/8")),
+        fixture.call(create("10.0.0.0/8")),
         Ok(Reply::AclsCreated(vec![None]))
     );
 
-    world.install(image);
-    world.lead();
+    fixture.install(image);
+    fixture.become_leader();
 
-    assert_eq!(world.ask(create("10.0.0.1")), Ok(Reply::AclsCreated(vec![None])));
-    let reply = world.ask(create("10.0.0.0/16"));
+    assert_eq!(
+        fixture.call(create("10.0.0.1")),
+        Ok(Reply::AclsCreated(vec![None]))
+    );
+    let reply = fixture.call(create("10.0.0.0/16"));
     let refused =
         matches!(&reply, Ok(Reply::AclsCreated(it)) if matches!(it[0], Some(Refusal::LevelTooLow { .. })));
     assert!(refused, "{reply:?}");
@@ -170,47 +173,47 @@ fn by_principal(principal: &str) -> Option<AclFilter> {
 /// BC-147: of too many rules a part was deleted, and nobody was told why.
 #[test]
 fn too_many_rules_are_removed_by_no_request_and_every_part_by_one() {
-    let mut world = World::new(settings(&[AUTHORIZER]));
+    let mut fixture = Fixture::new(settings(&[AUTHORIZER]));
     for part in 0..3 {
-        let acls = (0..3_500).map(|n| GivenAcl {
+        let acls = (0..3_500).map(|n| RawAcl {
             principal: format!("User:{part}"),
-            ..given(&n.to_string(), "*")
+            ..raw_acl(&n.to_string(), "*")
         });
-        world
-            .ask(Command::CreateAcls(CreateAcls { acls: acls.collect() }))
+        fixture
+            .call(Command::CreateAcls(CreateAcls { acls: acls.collect() }))
             .unwrap();
     }
     let parts = ["User:0", "User:1", "User:2"].map(by_principal);
     let remove = |filters| Command::DeleteAcls(DeleteAcls { filters });
 
     for filters in [vec![Some(AclFilter::default())], parts.to_vec()] {
-        let refused = world.ask(remove(filters)).unwrap_err();
+        let refused = fixture.call(remove(filters)).unwrap_err();
         assert!(
-            matches!(&refused, Refusal::InvalidRequest(why) if why.contains("10000")),
+            matches!(&refused, Refusal::InvalidRequest(reason) if reason.contains("10000")),
             "{refused}"
         );
-        assert_eq!(world.image().security.acls.len(), 10_500);
+        assert_eq!(fixture.image().security.acls.len(), 10_500);
     }
     // What two filters find is told twice, and removed once.
-    let reply = world.ask(remove(vec![parts[0].clone(), parts[0].clone(), parts[1].clone()]));
+    let reply = fixture.call(remove(vec![parts[0].clone(), parts[0].clone(), parts[1].clone()]));
     let Ok(Reply::AclsDeleted(results)) = reply else {
         panic!("{reply:?}");
     };
     let found: Vec<usize> = results.into_iter().map(|result| result.unwrap().len()).collect();
     assert_eq!(found, [3_500; 3]);
-    assert_eq!(world.image().security.acls.len(), 3_500);
+    assert_eq!(fixture.image().security.acls.len(), 3_500);
 }
 
 #[test]
 fn a_request_cannot_have_the_same_rules_told_without_end() {
     let mut image = Image::default();
     for n in 0..5_000 {
-        let rule = rule(&n.to_string(), "User:alice", Operation::Read);
-        image.replay(&Record::AclAdded(rule)).unwrap();
+        let acl = topic_acl(&n.to_string(), "User:alice", Operation::Read);
+        image.replay(&Record::AclAdded(acl)).unwrap();
     }
     let mayor = Acl {
         resource_type: ResourceType::Cluster,
-        ..rule(CLUSTER_NAME, "User:alice", Operation::Alter)
+        ..topic_acl(CLUSTER_NAME, "User:alice", Operation::Alter)
     };
     image.replay(&Record::AclAdded(mayor)).unwrap();
     let remove = |count| {
@@ -218,17 +221,17 @@ fn a_request_cannot_have_the_same_rules_told_without_end() {
             filters: vec![by_principal("User:alice"); count],
         })
     };
-    asked_by_alice(&image, &remove(2)).unwrap();
+    decide_as_alice(&image, &remove(2)).unwrap();
     for count in [1_000, 1_000_000] {
-        let refused = asked_by_alice(&image, &remove(count)).unwrap_err();
+        let refused = decide_as_alice(&image, &remove(count)).unwrap_err();
         assert!(matches!(refused, Refusal::InvalidRequest(_)), "{refused}");
     }
 }
 
 #[test]
 fn a_credential_without_a_password_is_refused() {
-    let mut world = World::new(settings(&[]));
-    let reply = world.ask(Command::AlterUserScramCredentials(AlterUserScramCredentials {
+    let mut fixture = Fixture::new(settings(&[]));
+    let reply = fixture.call(Command::AlterUserScramCredentials(AlterUserScramCredentials {
         deletions: vec![],
         upsertions: vec![ScramUpsertion {
             user: "alice".to_owned(),
@@ -245,8 +248,8 @@ fn a_credential_without_a_password_is_refused() {
         panic!("{reply:?}");
     };
     assert!(matches!(
-        outcomes[0].refused,
+        outcomes[0].refusal,
         Some(Refusal::UnacceptableCredential(_))
     ));
-    assert!(world.image().security.scram.for_user("alice").is_none());
+    assert!(fixture.image().security.scram.for_user("alice").is_none());
 }

@@ -6,7 +6,7 @@ use metadata::feature::bootstrap_records;
 use metadata::image::Image;
 use metadata::record::Record;
 
-use crate::world::{Quorum, World, settings};
+use crate::world::{CommitMode, Fixture, settings};
 
 fn credential(salt: &'static str) -> ScramCredential {
     ScramCredential {
@@ -35,17 +35,17 @@ fn set(user: &str, credential: Option<ScramCredential>) -> Record {
 
 #[test]
 fn they_are_written_once_in_the_life_of_a_cluster() {
-    let world = World::new(with_initial(&["alice"]));
-    assert!(world.image().security.is_bootstrapped);
+    let fixture = Fixture::new(with_initial(&["alice"]));
+    assert!(fixture.image().security.is_bootstrapped);
     assert_eq!(
-        world.image().security.scram.get("alice", Sha256),
+        fixture.image().security.scram.get("alice", Sha256),
         Some(&credential("initial"))
     );
 
-    let mut deleted = world.image().clone();
+    let mut deleted = fixture.image().clone();
     deleted.replay(&set("alice", None)).unwrap();
-    let mut later = World::follower(with_initial(&["alice", "bob"]), deleted);
-    later.lead();
+    let mut later = Fixture::follower(with_initial(&["alice", "bob"]), deleted);
+    later.become_leader();
     assert_eq!(later.image().security.scram.iter().count(), 0);
     assert_eq!(later.take_committed(), []);
 }
@@ -55,28 +55,28 @@ fn a_cluster_that_is_older_than_they_are_gets_them_beside_its_own() {
     let mut image = Image::default();
     image.replay_all(&bootstrap_records(1, &[])).unwrap();
     image.replay(&set("alice", Some(credential("own")))).unwrap();
-    let mut world = World::follower(with_initial(&["alice", "bob"]), image);
+    let mut fixture = Fixture::follower(with_initial(&["alice", "bob"]), image);
 
-    world.lead();
+    fixture.become_leader();
 
-    let scram = &world.image().security.scram;
+    let scram = &fixture.image().security.scram;
     assert_eq!(scram.get("alice", Sha256), Some(&credential("own")));
     assert_eq!(scram.get("bob", Sha256), Some(&credential("initial")));
 }
 
 #[test]
 fn without_any_nothing_is_written_so_that_they_can_still_come() {
-    let world = World::new(settings(&[]));
-    assert!(!world.image().security.is_bootstrapped);
+    let fixture = Fixture::new(settings(&[]));
+    assert!(!fixture.image().security.is_bootstrapped);
 }
 
 #[test]
 fn they_are_proposed_again_when_they_are_refused() {
-    let mut world = World::follower(with_initial(&["alice"]), Image::default());
-    world.quorum = Quorum::Slow;
-    world.lead();
-    world.commit();
-    world.refuse();
-    world.commit_all();
-    assert!(world.image().security.is_bootstrapped);
+    let mut fixture = Fixture::follower(with_initial(&["alice"]), Image::default());
+    fixture.commit_mode = CommitMode::Manual;
+    fixture.become_leader();
+    fixture.commit();
+    fixture.reject_proposal();
+    fixture.commit_all();
+    assert!(fixture.image().security.is_bootstrapped);
 }

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use controller_core::command::{
-    AlterPartition, Command, CreateTopics, DeleteTopics, InSyncMember, InSyncProposal, NewTopic, TopicRef,
+    AlterPartition, AlterPartitionEntry, Command, CreateTopics, DeleteTopics, IsrMember, NewTopic, TopicRef,
 };
 use controller_core::decide::decide;
-use controller_core::decision::View;
+use controller_core::decision::DecisionContext;
 use controller_core::driver::event::Effect;
 use controller_core::liveness::StreamEnd;
 use ids::{BrokerId, DirectoryId, Moment, PartitionId};
@@ -15,7 +15,7 @@ use metadata::image::Image;
 use metadata::record::{LeaderRecovery, Record};
 use proptest::prelude::*;
 
-use crate::world::{Quorum, World, settings};
+use crate::world::{CommitMode, Fixture, settings};
 
 #[derive(Clone, Copy, Debug)]
 struct Choice {
@@ -34,35 +34,35 @@ fn broker(a: u8) -> BrokerId {
 }
 
 /// A command that makes some sense now.
-fn command(world: &mut World, choice: Choice) -> Option<Command> {
+fn command(fixture: &mut Fixture, choice: Choice) -> Option<Command> {
     let Choice { kind, a, b } = choice;
     let id = broker(a);
     Some(match kind % 12 {
         0 | 1 => {
-            let mut command = world.registration(id);
+            let mut command = fixture.registration(id);
             if b.is_multiple_of(2) {
-                command.previous_epoch = world.processes.get(&id).map(|it| it.epoch);
+                command.previous_epoch = fixture.brokers.get(&id).map(|it| it.epoch);
             }
             // Another disk in the place of one, or of all; one more; one less.
             match b % 16 {
-                1 | 2 => command.directories = vec![DirectoryId(world.fresh_id())],
-                3 | 4 => command.directories.push(DirectoryId(world.fresh_id())),
-                5 | 6 => command.directories[0] = DirectoryId(world.fresh_id()),
+                1 | 2 => command.directories = vec![DirectoryId(fixture.fresh_id())],
+                3 | 4 => command.directories.push(DirectoryId(fixture.fresh_id())),
+                5 | 6 => command.directories[0] = DirectoryId(fixture.fresh_id()),
                 7 | 8 if command.directories.len() > 1 => drop(command.directories.remove(0)),
                 _ => {}
             }
             Command::RegisterBroker(command)
         }
         2..=6 => {
-            world.processes.get(&id)?;
-            let mut heartbeat = world.heartbeat(id);
+            fixture.brokers.get(&id)?;
+            let mut heartbeat = fixture.heartbeat(id);
             heartbeat.want_fence = b & 3 == 3;
             heartbeat.want_shutdown = b & 12 == 12;
             if b & 112 == 112 {
-                heartbeat.offline_directories = world.processes[&id].directories.clone();
+                heartbeat.offline_directories = fixture.brokers[&id].directories.clone();
             }
             if b & 112 == 96 {
-                heartbeat.full_directories = world.processes[&id].directories.clone();
+                heartbeat.full_directories = fixture.brokers[&id].directories.clone();
             }
             Command::Heartbeat(heartbeat)
         }
@@ -90,110 +90,110 @@ fn command(world: &mut World, choice: Choice) -> Option<Command> {
             timeout_ms: 1000,
             strict_quota: false,
         }),
-        9 | 10 => alter(world, a, b)?,
+        9 | 10 => alter(fixture, a, b)?,
         _ => Command::ElectPreferredLeaders,
     })
 }
 
-fn alter(world: &World, a: u8, b: u8) -> Option<Command> {
-    let image = world.image();
+fn alter(fixture: &Fixture, a: u8, b: u8) -> Option<Command> {
+    let image = fixture.image();
     let partitions: Vec<(PartitionId, BrokerId)> = (1..5)
         .map(BrokerId)
         .flat_map(|id| image.lookup().led_by(id).map(move |at| (at, id)))
         .collect();
     let (id, leader) = *partitions.get(usize::from(a).checked_rem(partitions.len())?)?;
-    let held = image.partition(id)?;
-    let chosen = held
+    let current = image.partition(id)?;
+    let chosen = current
         .replicas
         .iter()
         .enumerate()
         .filter(|(at, _)| b & (1 << at) != 0);
-    let mut in_sync: Vec<BrokerId> = chosen.map(|(_, id)| *id).collect();
-    if !in_sync.contains(&leader) {
-        in_sync.push(leader);
+    let mut isr: Vec<BrokerId> = chosen.map(|(_, id)| *id).collect();
+    if !isr.contains(&leader) {
+        isr.push(leader);
     }
-    let member = |broker| InSyncMember {
+    let member = |broker| IsrMember {
         broker,
-        epoch: world.processes.get(&broker).map(|it| it.epoch),
+        epoch: fixture.brokers.get(&broker).map(|it| it.epoch),
     };
     Some(Command::AlterPartition(AlterPartition {
         broker: leader,
         epoch: image.brokers.get(&leader)?.epoch,
-        partitions: vec![InSyncProposal {
+        partitions: vec![AlterPartitionEntry {
             partition: id,
-            leader_epoch: held.leader_epoch,
-            partition_epoch: held.epoch,
-            in_sync: in_sync.into_iter().map(member).collect(),
+            leader_epoch: current.leader_epoch,
+            partition_epoch: current.epoch,
+            isr: isr.into_iter().map(member).collect(),
             recovery: LeaderRecovery::Recovered,
         }],
     }))
 }
 
 /// Something that happens to the controller and not by a command.
-fn disturb(world: &mut World, choice: Choice) {
+fn inject_fault(fixture: &mut Fixture, choice: Choice) {
     match choice.kind % 8 {
-        0 => world.quorum = Quorum::Slow,
+        0 => fixture.commit_mode = CommitMode::Manual,
         1 => {
-            world.quorum = Quorum::Prompt;
-            world.commit_all();
+            fixture.commit_mode = CommitMode::Immediate;
+            fixture.commit_all();
         }
-        2 if !world.proposed.is_empty() => world.refuse(),
+        2 if !fixture.proposed.is_empty() => fixture.reject_proposal(),
         3 => {
-            world.commit();
+            fixture.commit();
         }
         4 => {
-            world.lose();
-            world.lead();
+            fixture.lose_leadership();
+            fixture.become_leader();
         }
         5 => {
             let id = broker(choice.a);
-            if world.processes.get(&id).is_some_and(|it| it.stream.is_some()) {
+            if fixture.brokers.get(&id).is_some_and(|it| it.stream.is_some()) {
                 let end = if choice.b.is_multiple_of(2) {
                     StreamEnd::Broken
                 } else {
                     StreamEnd::Goodbye
                 };
-                world.close(id, end);
+                fixture.close(id, end);
             }
         }
-        _ => world.pass(Duration::from_millis(u64::from(choice.b) * 20)),
+        _ => fixture.advance(Duration::from_millis(u64::from(choice.b) * 20)),
     }
 }
 
 /// Registrations go through the world, so that it knows the epochs; everything else is sent as it is.
-fn act(world: &mut World, command: Command) {
+fn execute(fixture: &mut Fixture, command: Command) {
     match command {
-        Command::RegisterBroker(command) if world.quorum == Quorum::Prompt => {
+        Command::RegisterBroker(command) if fixture.commit_mode == CommitMode::Immediate => {
             let id = command.broker;
-            if world.register(command).is_ok() {
-                world.processes.get_mut(&id).unwrap().beats = false;
+            if fixture.register(command).is_ok() {
+                fixture.brokers.get_mut(&id).unwrap().sends_heartbeats = false;
             }
         }
         Command::RegisterBroker(_) => {}
         other => {
-            world.send(other);
+            fixture.send(other);
         }
     }
 }
 
-fn play(choices: &[Choice], mut check: impl FnMut(&mut World, &Command)) -> World {
-    let mut world = World::new(settings(&[]));
-    world.start(&[1, 2, 3]);
+fn run(choices: &[Choice], mut check: impl FnMut(&mut Fixture, &Command)) -> Fixture {
+    let mut fixture = Fixture::new(settings(&[]));
+    fixture.start(&[1, 2, 3]);
     for choice in choices {
         if choice.kind >= 200 {
-            disturb(&mut world, *choice);
-        } else if let Some(command) = command(&mut world, *choice) {
-            check(&mut world, &command);
-            act(&mut world, command);
+            inject_fault(&mut fixture, *choice);
+        } else if let Some(command) = command(&mut fixture, *choice) {
+            check(&mut fixture, &command);
+            execute(&mut fixture, command);
         }
     }
-    world.quorum = Quorum::Prompt;
-    world.commit_all();
-    world
+    fixture.commit_mode = CommitMode::Immediate;
+    fixture.commit_all();
+    fixture
 }
 
 /// What must hold in every published state, with eligible replicas on.
-fn sound(image: &Image) {
+fn assert_invariants(image: &Image) {
     for topic in image.topics.values() {
         for partition in topic.partitions.values() {
             for id in &partition.isr {
@@ -222,32 +222,32 @@ proptest! {
 
     #[test]
     fn every_published_state_is_sound(choices in choices()) {
-        let world = play(&choices, |_, _| {});
-        world.images.iter().for_each(|image| sound(image));
-        prop_assert!(world.driver.quarantine().is_none());
+        let fixture = run(&choices, |_, _| {});
+        fixture.images.iter().for_each(|image| assert_invariants(image));
+        prop_assert!(fixture.driver.quarantine().is_none());
         let failed = |it: &Effect| matches!(it, Effect::DecisionFailed { .. });
-        prop_assert!(!world.notices.iter().any(failed));
+        prop_assert!(!fixture.other_effects.iter().any(failed));
     }
 
     #[test]
     fn deciding_twice_on_one_state_gives_the_same_and_what_was_decided_replays(choices in choices()) {
         let settings = settings(&[]);
-        play(&choices, |world, command| {
-            let view = View {
-                image: world.driver.committed(),
+        run(&choices, |fixture, command| {
+            let view = DecisionContext {
+                image: fixture.driver.committed(),
                 settings: &settings,
                 now: Moment::from_start(Duration::from_secs(2000)),
                 requester: None,
-                allowance: Default::default(),
+                mutation_quota: Default::default(),
             };
-            let liveness = world.driver.liveness();
+            let liveness = fixture.driver.liveness();
             let first = decide(&view, liveness, command);
             assert_eq!(first, decide(&view, liveness, command));
             if let Ok(decision) = first {
-                let mut after = world.image().clone();
+                let mut after = fixture.image().clone();
                 after.replay_all(&decision.records).unwrap();
-                if decision.unity == controller_core::decision::Unity::Splittable {
-                    let mut prefix = world.image().clone();
+                if decision.atomicity == controller_core::decision::Atomicity::Splittable {
+                    let mut prefix = fixture.image().clone();
                     for record in &decision.records {
                         prefix.replay(record).unwrap();
                     }
@@ -258,8 +258,8 @@ proptest! {
 
     #[test]
     fn epochs_only_grow(choices in choices()) {
-        let world = play(&choices, |_, _| {});
-        for pair in world.images.windows(2) {
+        let fixture = run(&choices, |_, _| {});
+        for pair in fixture.images.windows(2) {
             let (before, after) = (&pair[0], &pair[1]);
             prop_assert!(before.next_offset <= after.next_offset);
             for (id, broker) in &before.brokers {
@@ -284,27 +284,27 @@ proptest! {
     #[test]
     fn after_a_registration_no_replica_is_where_its_broker_has_no_directory(choices in choices()) {
         let settings = settings(&[]);
-        play(&choices, |world, command| {
+        run(&choices, |fixture, command| {
             let Command::RegisterBroker(command) = command else { return };
-            let view = View {
-                image: world.driver.committed(),
+            let view = DecisionContext {
+                image: fixture.driver.committed(),
                 settings: &settings,
                 now: Moment::from_start(Duration::from_secs(2000)),
                 requester: None,
-                allowance: Default::default(),
+                mutation_quota: Default::default(),
             };
-            let asked = Command::RegisterBroker(command.clone());
-            let Ok(decision) = decide(&view, world.driver.liveness(), &asked) else { return };
+            let result = Command::RegisterBroker(command.clone());
+            let Ok(decision) = decide(&view, fixture.driver.liveness(), &result) else { return };
             assert!(matches!(decision.records.last(), Some(Record::BrokerRegistered(_))), "registered last");
-            let mut after = world.image().clone();
+            let mut after = fixture.image().clone();
             after.replay_all(&decision.records).unwrap();
             let registered = &after.brokers[&command.broker].directories;
             for id in after.lookup().assigned_to(command.broker) {
-                let (was, is) = (world.image().partition(id).unwrap(), after.partition(id).unwrap());
+                let (was, is) = (fixture.image().partition(id).unwrap(), after.partition(id).unwrap());
                 let at = is.replicas.iter().position(|it| *it == command.broker).unwrap();
-                let place = is.directories[at];
-                assert!(place.is_reserved() || registered.contains(&place), "{is:?}");
-                if place != was.directories[at] {
+                let index = is.directories[at];
+                assert!(index.is_reserved() || registered.contains(&index), "{is:?}");
+                if index != was.directories[at] {
                     assert!(!is.isr.contains(&command.broker) && !is.elr.contains(&command.broker));
                     assert_eq!(is.epoch, was.epoch.next(), "one change a partition");
                 }
@@ -314,16 +314,16 @@ proptest! {
 
     #[test]
     fn every_command_has_exactly_one_answer_once_all_is_settled(choices in choices()) {
-        let mut world = play(&choices, |_, _| {});
-        world.lose();
-        let answered: BTreeSet<u64> = world.replies.keys().map(|id| id.0).collect();
-        prop_assert_eq!(answered.len(), usize::try_from(world.commands_sent()).unwrap());
+        let mut fixture = run(&choices, |_, _| {});
+        fixture.lose_leadership();
+        let response: BTreeSet<u64> = fixture.replies.keys().map(|id| id.0).collect();
+        prop_assert_eq!(response.len(), usize::try_from(fixture.commands_sent()).unwrap());
     }
 
     #[test]
     fn a_leader_is_never_elected_cleanly_without_the_committed_data(choices in choices()) {
-        let world = play(&choices, |_, _| {});
-        for pair in world.images.windows(2) {
+        let fixture = run(&choices, |_, _| {});
+        for pair in fixture.images.windows(2) {
             for topic in pair[0].topics.values() {
                 for (index, was) in &topic.partitions {
                     let at = PartitionId { topic: topic.id, index: *index };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use controller_core::command::{
-    Command, CreatePartitions, CreateTopics, DeleteTopics, MorePartitions, NewTopic, Reply, TopicRef,
+    Command, CreatePartitions, CreateTopics, DeleteTopics, NewPartitions, NewTopic, Reply, TopicRef,
 };
 use controller_core::refusal::Refusal;
 use controller_core::requester::Requester;
@@ -13,17 +13,17 @@ use metadata::image::Image;
 use metadata::principal::Principal;
 use metadata::record::Record;
 
-use crate::world::{Quorum, World, settings};
+use crate::world::{CommitMode, Fixture, settings};
 
 /// One partition a second for each client id, with a window of eleven seconds.
-fn world() -> World {
+fn fixture() -> Fixture {
     let mut image = Image::default();
     image.replay_all(&bootstrap_records(1, &[])).unwrap();
     image.replay(&limit(1.0)).unwrap();
-    let mut world = World::follower(settings(&[]), image);
-    world.lead();
-    world.start(&[1]);
-    world
+    let mut fixture = Fixture::follower(settings(&[]), image);
+    fixture.become_leader();
+    fixture.start(&[1]);
+    fixture
 }
 
 fn limit(rate: f64) -> Record {
@@ -58,15 +58,15 @@ fn create(topics: &[(&str, i32)], strict_quota: bool) -> Command {
 }
 
 /// For how long the client is to wait, and whether each thing that he asked for was throttled, refused or done.
-fn told(result: Result<Reply, Refusal>) -> (i32, Vec<&'static str>) {
+fn summarize(result: Result<Reply, Refusal>) -> (i32, Vec<&'static str>) {
     let (throttle_ms, reply) = match result.unwrap() {
         Reply::Throttled { throttle_ms, reply } => (throttle_ms, *reply),
         reply => (0, reply),
     };
     let refusals: Vec<Option<Refusal>> = match reply {
         Reply::TopicsCreated(topics) => topics.into_iter().map(|topic| topic.result.err()).collect(),
-        Reply::PartitionsCreated(topics) => topics.into_iter().map(|topic| topic.refused).collect(),
-        Reply::TopicsDeleted(topics) => topics.into_iter().map(|topic| topic.refused).collect(),
+        Reply::PartitionsCreated(topics) => topics.into_iter().map(|topic| topic.refusal).collect(),
+        Reply::TopicsDeleted(topics) => topics.into_iter().map(|topic| topic.refusal).collect(),
         other => panic!("{other:?}"),
     };
     let word = |refusal: &Option<Refusal>| match refusal {
@@ -79,36 +79,36 @@ fn told(result: Result<Reply, Refusal>) -> (i32, Vec<&'static str>) {
 
 #[test]
 fn a_strict_client_may_overdraw_once_and_goes_on_when_time_has_paid_for_it() {
-    let (mut world, one) = (world(), client("one"));
+    let (mut world, one) = (fixture(), client("one"));
 
     assert_eq!(
-        told(world.ask_for(&one, create(&[("a", 13)], true))),
+        summarize(world.call_as(&one, create(&[("a", 13)], true))),
         (0, vec!["done"])
     );
     assert_eq!(
-        told(world.ask_for(&one, create(&[("b", 1)], true))),
+        summarize(world.call_as(&one, create(&[("b", 1)], true))),
         (2000, vec!["throttled"])
     );
     assert!(world.image().topic_by_name("b").is_none());
 
-    world.pass(Duration::from_millis(1999));
+    world.advance(Duration::from_millis(1999));
     assert_eq!(
-        told(world.ask_for(&one, create(&[("b", 1)], true))),
+        summarize(world.call_as(&one, create(&[("b", 1)], true))),
         (1, vec!["throttled"])
     );
-    world.pass(Duration::from_millis(1));
+    world.advance(Duration::from_millis(1));
     assert_eq!(
-        told(world.ask_for(&one, create(&[("b", 1)], true))),
+        summarize(world.call_as(&one, create(&[("b", 1)], true))),
         (0, vec!["done"])
     );
 }
 
 #[test]
 fn a_lenient_client_gets_everything_and_is_told_to_wait() {
-    let (mut world, one) = (world(), client("one"));
+    let (mut world, one) = (fixture(), client("one"));
 
-    let first = told(world.ask_for(&one, create(&[("a", 11)], false)));
-    let second = told(world.ask_for(&one, create(&[("b", 3)], false)));
+    let first = summarize(world.call_as(&one, create(&[("a", 11)], false)));
+    let second = summarize(world.call_as(&one, create(&[("b", 3)], false)));
 
     assert_eq!(first, (0, vec!["done"]));
     assert_eq!(second, (3000, vec!["done"]));
@@ -116,11 +116,11 @@ fn a_lenient_client_gets_everything_and_is_told_to_wait() {
 
 #[test]
 fn growing_deleting_and_mere_checking_are_paid_for_as_well() {
-    let (mut world, one) = (world(), client("one"));
-    told(world.ask(create(&[("a", 4), ("b", 1)], true)));
+    let (mut world, one) = (fixture(), client("one"));
+    summarize(world.call(create(&[("a", 4), ("b", 1)], true)));
     let grow = |count, validate_only| {
         Command::CreatePartitions(CreatePartitions {
-            topics: vec![MorePartitions {
+            topics: vec![NewPartitions {
                 name: "a".to_owned(),
                 count,
                 assignments: None,
@@ -140,23 +140,26 @@ fn growing_deleting_and_mere_checking_are_paid_for_as_well() {
     };
 
     assert_eq!(
-        told(world.ask_for(&one, grow(6, false))),
+        summarize(world.call_as(&one, grow(6, false))),
         (0, vec!["done"]),
         "2 of 11"
     );
     assert_eq!(
-        told(world.ask_for(&one, grow(10, true))),
+        summarize(world.call_as(&one, grow(10, true))),
         (0, vec!["done"]),
         "6 of 11"
     );
     assert_eq!(
-        told(world.ask_for(&one, delete("a"))),
+        summarize(world.call_as(&one, delete("a"))),
         (0, vec!["done"]),
         "12 of 11"
     );
-    assert_eq!(told(world.ask_for(&one, delete("b"))), (1000, vec!["throttled"]));
     assert_eq!(
-        told(world.ask_for(&one, delete("no-topic"))),
+        summarize(world.call_as(&one, delete("b"))),
+        (1000, vec!["throttled"])
+    );
+    assert_eq!(
+        summarize(world.call_as(&one, delete("no-topic"))),
         (0, vec!["refused"])
     );
     assert!(world.image().topic_by_name("b").is_some());
@@ -164,15 +167,21 @@ fn growing_deleting_and_mere_checking_are_paid_for_as_well() {
 
 #[test]
 fn clients_without_a_limit_of_their_own_do_not_share_one_and_nodes_have_none() {
-    let mut world = world();
-    told(world.ask_for(&client("one"), create(&[("a", 100)], true)));
+    let mut world = fixture();
+    summarize(world.call_as(&client("one"), create(&[("a", 100)], true)));
 
     assert_eq!(
-        told(world.ask_for(&client("two"), create(&[("b", 1)], true))),
+        summarize(world.call_as(&client("two"), create(&[("b", 1)], true))),
         (0, vec!["done"])
     );
-    assert_eq!(told(world.ask(create(&[("c", 100)], true))), (0, vec!["done"]));
-    assert_eq!(told(world.ask(create(&[("d", 100)], true))), (0, vec!["done"]));
+    assert_eq!(
+        summarize(world.call(create(&[("c", 100)], true))),
+        (0, vec!["done"])
+    );
+    assert_eq!(
+        summarize(world.call(create(&[("d", 100)], true))),
+        (0, vec!["done"])
+    );
 }
 
 #[test]
@@ -184,13 +193,13 @@ fn a_client_may_be_ahead_for_as_long_as_configured() {
         ("controller.quota.window.num", "2"),
         ("controller.quota.window.size.seconds", "3"),
     ];
-    let mut world = World::follower(settings(&windows), image.clone());
-    world.lead();
-    world.start(&[1]);
+    let mut fixture = Fixture::follower(settings(&windows), image.clone());
+    fixture.become_leader();
+    fixture.start(&[1]);
     let one = client("one");
-    told(world.ask_for(&one, create(&[("a", 1)], true)));
+    summarize(fixture.call_as(&one, create(&[("a", 1)], true)));
     assert_eq!(
-        told(world.ask_for(&one, create(&[("b", 1)], true))),
+        summarize(fixture.call_as(&one, create(&[("b", 1)], true))),
         (994_000, vec!["throttled"])
     );
 }
@@ -200,19 +209,19 @@ fn a_client_may_be_ahead_for_as_long_as_configured() {
 #[test]
 fn a_request_that_comes_again_is_told_what_was_granted_the_first_time() {
     for is_committed in [true, false] {
-        let (mut world, one) = (world(), client("one"));
+        let (mut world, one) = (fixture(), client("one"));
         if !is_committed {
-            world.quorum = Quorum::Slow;
+            world.commit_mode = CommitMode::Manual;
         }
         let command = create(&[("a", 1), ("b", 20), ("c", 1)], true);
         let first = world.send_for(&one, "request-1", command.clone());
         let again = world.send_for(&one, "request-1", command);
-        world.quorum = Quorum::Prompt;
+        world.commit_mode = CommitMode::Immediate;
         world.commit_all();
 
         let expected = (10_000, vec!["done", "done", "throttled"]);
-        assert_eq!(told(world.replies[&first].clone()), expected);
-        assert_eq!(told(world.replies[&again].clone()), expected);
+        assert_eq!(summarize(world.replies[&first].clone()), expected);
+        assert_eq!(summarize(world.replies[&again].clone()), expected);
         let names: Vec<&String> = world.image().topic_names.keys().collect();
         assert_eq!(names, ["a", "b"]);
     }
@@ -221,16 +230,16 @@ fn a_request_that_comes_again_is_told_what_was_granted_the_first_time() {
 /// The new controller knows no debts; what was granted it reads from the log.
 #[test]
 fn a_request_that_comes_again_after_a_failover_is_told_the_same() {
-    let (mut world, one) = (world(), client("one"));
+    let (mut world, one) = (fixture(), client("one"));
     let command = create(&[("a", 1), ("b", 20), ("c", 1)], true);
     world.send_for(&one, "request-1", command.clone());
-    world.lose();
-    world.lead();
+    world.lose_leadership();
+    world.become_leader();
 
     let again = world.send_for(&one, "request-1", command);
 
     assert_eq!(
-        told(world.replies[&again].clone()).1,
+        summarize(world.replies[&again].clone()).1,
         ["done", "done", "throttled"]
     );
     assert!(world.image().topic_by_name("c").is_none());

@@ -6,13 +6,13 @@ use ids::{BrokerEpoch, BrokerId, IncarnationId, Uuid};
 use metadata::feature::{self, ELIGIBLE_LEADER_REPLICAS, METADATA_VERSION};
 use metadata::record::LevelRange;
 
-use crate::world::{World, settings};
+use crate::world::{Fixture, settings};
 
 fn refused(features: Vec<(String, LevelRange)>) -> Refusal {
-    let mut world = World::new(settings(&[]));
-    let mut command = world.registration(BrokerId(1));
+    let mut fixture = Fixture::new(settings(&[]));
+    let mut command = fixture.registration(BrokerId(1));
     command.features = features;
-    world.register(command).unwrap_err()
+    fixture.register(command).unwrap_err()
 }
 
 fn with(name: &str, min: i16, max: i16) -> Vec<(String, LevelRange)> {
@@ -53,38 +53,38 @@ fn a_broker_that_does_not_list_what_it_must_is_refused() {
 
 #[test]
 fn a_feature_that_is_off_may_be_offered() {
-    let mut world = World::new(settings(&[]));
-    let mut command = world.registration(BrokerId(1));
+    let mut fixture = Fixture::new(settings(&[]));
+    let mut command = fixture.registration(BrokerId(1));
     command.features = with("group.version", 0, 1);
-    world.register(command).unwrap();
+    fixture.register(command).unwrap();
 }
 
 #[test]
 fn an_epoch_is_the_offset_of_the_decision_and_grows_with_every_process() {
-    let mut world = World::new(settings(&[]));
-    let expected = BrokerEpoch(world.image().next_offset.0);
-    let command = world.registration(BrokerId(1));
-    let first = world.register(command).unwrap();
+    let mut fixture = Fixture::new(settings(&[]));
+    let expected = BrokerEpoch(fixture.image().next_offset.0);
+    let command = fixture.registration(BrokerId(1));
+    let first = fixture.register(command).unwrap();
     assert_eq!(first, expected);
-    assert_eq!(world.image().brokers[&BrokerId(1)].registered_at.0, first.0);
-    world.beat(world.heartbeat(BrokerId(1))).unwrap();
-    world.close(BrokerId(1), StreamEnd::Goodbye);
-    let command = world.registration(BrokerId(1));
-    let second = world.register(command).unwrap();
+    assert_eq!(fixture.image().brokers[&BrokerId(1)].registered_at.0, first.0);
+    fixture.send_heartbeat(fixture.heartbeat(BrokerId(1))).unwrap();
+    fixture.close(BrokerId(1), StreamEnd::Goodbye);
+    let command = fixture.registration(BrokerId(1));
+    let second = fixture.register(command).unwrap();
     assert!(second > first);
 }
 
 #[test]
 fn the_same_process_keeps_its_epoch_and_its_standing() {
-    let mut world = World::new(settings(&[]));
-    world.start(&[1]);
-    let process = world.processes[&BrokerId(1)].clone();
-    let mut command = world.registration(BrokerId(1));
+    let mut fixture = Fixture::new(settings(&[]));
+    fixture.start(&[1]);
+    let process = fixture.brokers[&BrokerId(1)].clone();
+    let mut command = fixture.registration(BrokerId(1));
     command.incarnation = process.incarnation;
     command.rack = Some("b".to_owned());
-    let before = world.image().brokers[&BrokerId(1)].clone();
-    assert_eq!(world.register(command).unwrap(), process.epoch);
-    let after = &world.image().brokers[&BrokerId(1)];
+    let before = fixture.image().brokers[&BrokerId(1)].clone();
+    assert_eq!(fixture.register(command).unwrap(), process.epoch);
+    let after = &fixture.image().brokers[&BrokerId(1)];
     assert_eq!(after.rack.as_deref(), Some("b"));
     assert!(!after.fenced);
     assert_eq!(after.registered_at, before.registered_at);
@@ -92,24 +92,24 @@ fn the_same_process_keeps_its_epoch_and_its_standing() {
 
 #[test]
 fn a_process_that_registered_and_was_not_heard_since_can_be_replaced() {
-    let mut world = World::new(settings(&[]));
-    let command = world.registration(BrokerId(1));
-    world.register(command).unwrap();
-    let command = world.registration(BrokerId(1));
-    world.register(command).unwrap();
+    let mut fixture = Fixture::new(settings(&[]));
+    let command = fixture.registration(BrokerId(1));
+    fixture.register(command).unwrap();
+    let command = fixture.registration(BrokerId(1));
+    fixture.register(command).unwrap();
 }
 
 #[test]
 fn a_fenced_live_process_keeps_its_id() {
-    let mut world = World::new(settings(&[]));
-    world.start(&[1]);
-    let mut heartbeat = world.heartbeat(BrokerId(1));
+    let mut fixture = Fixture::new(settings(&[]));
+    fixture.start(&[1]);
+    let mut heartbeat = fixture.heartbeat(BrokerId(1));
     heartbeat.want_fence = true;
-    world.beat(heartbeat.clone()).unwrap();
-    world.beat(heartbeat).unwrap();
-    let mut command = world.registration(BrokerId(1));
+    fixture.send_heartbeat(heartbeat.clone()).unwrap();
+    fixture.send_heartbeat(heartbeat).unwrap();
+    let mut command = fixture.registration(BrokerId(1));
     command.incarnation = IncarnationId(Uuid(77));
-    let refusal = world.register(command).unwrap_err();
+    let refusal = fixture.register(command).unwrap_err();
     assert!(
         matches!(refusal, Refusal::DuplicateBrokerRegistration { .. }),
         "{refusal}"

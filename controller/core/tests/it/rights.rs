@@ -1,8 +1,8 @@
 //! Who may ask for what: every command that a broker forwards, asked by somebody with a right and by one without.
 
 use controller_core::command::{
-    AlterConfigs, Command, ConfigAlteration, ConfigOperation, ConfigWish, CreatePartitions, CreateTopics,
-    DeleteTopics, ElectLeaders, ElectionKind, MorePartitions, NewTopic, Reply, TopicRef,
+    AlterConfigs, Command, ConfigAlteration, ConfigChange, ConfigOperation, CreatePartitions, CreateTopics,
+    DeleteTopics, ElectLeaders, ElectionType, NewPartitions, NewTopic, Reply, TopicRef,
 };
 use controller_core::refusal::Refusal;
 use controller_core::requester::Requester;
@@ -14,7 +14,7 @@ use metadata::principal::Principal;
 use metadata::record::{ConfigResource, Record};
 use proptest::prelude::*;
 
-use crate::world::{World, settings};
+use crate::world::{Fixture, settings};
 
 const KEYS: &[(&str, &str)] = &[
     (
@@ -45,17 +45,17 @@ fn allowed(operation: Operation, resource_type: ResourceType, name: &str) -> Acl
 }
 
 /// A cluster with topics `orders` and `secret`, and what Alice may.
-fn world(acls: &[Acl]) -> World {
+fn fixture(acls: &[Acl]) -> Fixture {
     let mut image = Image::default();
     image.replay_all(&bootstrap_records(1, &[])).unwrap();
     for acl in acls {
         image.replay(&Record::AclAdded(acl.clone())).unwrap();
     }
-    let mut world = World::follower(settings(KEYS), image);
-    world.lead();
-    world.start(&[1]);
-    world.ask(create(&["orders", "secret"])).unwrap();
-    world
+    let mut fixture = Fixture::follower(settings(KEYS), image);
+    fixture.become_leader();
+    fixture.start(&[1]);
+    fixture.call(create(&["orders", "secret"])).unwrap();
+    fixture
 }
 
 fn create(names: &[&str]) -> Command {
@@ -84,9 +84,9 @@ fn named(name: &str) -> TopicRef {
     TopicRef::Name(name.to_owned())
 }
 
-fn grow(name: &str) -> Command {
+fn create_partitions(name: &str) -> Command {
     Command::CreatePartitions(CreatePartitions {
-        topics: vec![MorePartitions {
+        topics: vec![NewPartitions {
             name: name.to_owned(),
             count: 3,
             assignments: None,
@@ -111,7 +111,7 @@ fn configure(resource: ConfigResource) -> Command {
     Command::AlterConfigs(AlterConfigs {
         resources: vec![ConfigAlteration {
             resource,
-            wish: ConfigWish::Adjust(vec![operation]),
+            change: ConfigChange::Incremental(vec![operation]),
         }],
         validate_only: false,
     })
@@ -119,7 +119,7 @@ fn configure(resource: ConfigResource) -> Command {
 
 fn elect() -> Command {
     Command::ElectLeaders(ElectLeaders {
-        kind: ElectionKind::Preferred,
+        kind: ElectionType::Preferred,
         partitions: None,
         timeout_ms: 1000,
     })
@@ -130,8 +130,8 @@ fn refusal(result: Result<Reply, Refusal>) -> Option<Refusal> {
     match result {
         Err(refusal) => Some(refusal),
         Ok(Reply::TopicsCreated(mut topics)) => topics.remove(0).result.err(),
-        Ok(Reply::TopicsDeleted(mut topics)) => topics.remove(0).refused,
-        Ok(Reply::PartitionsCreated(mut topics)) => topics.remove(0).refused,
+        Ok(Reply::TopicsDeleted(mut topics)) => topics.remove(0).refusal,
+        Ok(Reply::PartitionsCreated(mut topics)) => topics.remove(0).refusal,
         Ok(Reply::ConfigsAltered(mut refusals)) => refusals.remove(0),
         Ok(Reply::LeadersElected(_)) => None,
         Ok(other) => panic!("{other:?}"),
@@ -162,7 +162,7 @@ fn commands() -> Vec<(Command, Vec<Acl>)> {
             delete(&[named("orders")]),
             vec![on_cluster(Delete), on_topic(Delete, "orders")],
         ),
-        (grow("orders"), vec![on_topic(Alter, "orders")]),
+        (create_partitions("orders"), vec![on_topic(Alter, "orders")]),
         (configure(topic()), vec![on_topic(AlterConfigs, "orders")]),
         (
             configure(ConfigResource::Broker(BrokerId(1))),
@@ -178,20 +178,20 @@ fn commands() -> Vec<(Command, Vec<Acl>)> {
 
 #[test]
 fn every_command_is_carried_out_for_whoever_has_the_right_and_for_nobody_else() {
-    for (command, rights) in commands() {
-        for right in &rights {
-            let mut world = world(std::slice::from_ref(right));
-            let denied = refusal(world.ask_for(&user("bob"), command.clone())).expect("Bob has no right");
+    for (command, acls) in commands() {
+        for acl in &acls {
+            let mut world = fixture(std::slice::from_ref(acl));
+            let denied = refusal(world.call_as(&user("bob"), command.clone())).expect("Bob has no right");
             assert!(is_denied(&denied), "{command:?}: {denied}");
             assert_eq!(
-                refusal(world.ask_for(&user("alice"), command.clone())),
+                refusal(world.call_as(&user("alice"), command.clone())),
                 None,
-                "{right:?}"
+                "{acl:?}"
             );
         }
-        let mut world = world(&[]);
+        let mut world = fixture(&[]);
         assert_eq!(
-            refusal(world.ask_for(&user("root"), command.clone())),
+            refusal(world.call_as(&user("root"), command.clone())),
             None,
             "{command:?}"
         );
@@ -201,28 +201,28 @@ fn every_command_is_carried_out_for_whoever_has_the_right_and_for_nobody_else() 
 #[test]
 fn without_an_authorizer_and_for_nodes_themselves_no_right_is_asked_for() {
     for (command, _) in commands() {
-        let mut guarded = world(&[]);
-        assert_eq!(refusal(guarded.ask(command.clone())), None, "{command:?}");
+        let mut guarded = fixture(&[]);
+        assert_eq!(refusal(guarded.call(command.clone())), None, "{command:?}");
 
-        let mut open = World::new(settings(&[]));
+        let mut open = Fixture::new(settings(&[]));
         open.start(&[1]);
-        open.ask(create(&["orders"])).unwrap();
-        assert_eq!(refusal(open.ask_for(&user("bob"), command)), None);
+        open.call(create(&["orders"])).unwrap();
+        assert_eq!(refusal(open.call_as(&user("bob"), command)), None);
     }
 }
 
 #[test]
 fn of_one_request_only_that_is_done_which_is_allowed() {
-    let mut world = world(&[allowed(Operation::Create, ResourceType::Topic, "mine")]);
+    let mut world = fixture(&[allowed(Operation::Create, ResourceType::Topic, "mine")]);
 
     let Ok(Reply::TopicsCreated(topics)) =
-        world.ask_for(&user("alice"), create(&["mine", "other", "secret"]))
+        world.call_as(&user("alice"), create(&["mine", "other", "secret"]))
     else {
         panic!("topics are answered one by one");
     };
 
-    let made: Vec<bool> = topics.iter().map(|topic| topic.result.is_ok()).collect();
-    assert_eq!(made, [true, false, false]);
+    let created: Vec<bool> = topics.iter().map(|topic| topic.result.is_ok()).collect();
+    assert_eq!(created, [true, false, false]);
     let denied = topics[1..]
         .iter()
         .all(|topic| is_denied(topic.result.as_ref().unwrap_err()));
@@ -232,26 +232,26 @@ fn of_one_request_only_that_is_done_which_is_allowed() {
 
 #[test]
 fn nobody_learns_of_a_topic_that_he_may_not_describe() {
-    let mut world = world(&[allowed(Operation::Describe, ResourceType::Topic, "orders")]);
+    let mut world = fixture(&[allowed(Operation::Describe, ResourceType::Topic, "orders")]);
     let alice = user("alice");
     let id = world.image().topic_by_name("secret").unwrap().id;
     let orders = world.image().topic_by_name("orders").unwrap().id;
 
     for ask in [
         |name: &str| delete(&[named(name)]),
-        |name: &str| grow(name),
+        |name: &str| create_partitions(name),
         |name: &str| configure(ConfigResource::Topic(name.to_owned())),
         |name: &str| create(&[name]),
     ] {
-        let hidden = refusal(world.ask_for(&alice, ask("secret"))).unwrap().to_string();
-        let missing = refusal(world.ask_for(&alice, ask("nothing")))
+        let hidden = refusal(world.call_as(&alice, ask("secret"))).unwrap().to_string();
+        let missing = refusal(world.call_as(&alice, ask("nothing")))
             .unwrap()
             .to_string();
         assert_eq!(hidden.replace("secret", "nothing"), missing);
     }
 
     // By its id, which he must have from somebody, he learns that there is one, as in Kafka, but not what it is called.
-    let Ok(Reply::TopicsDeleted(deletions)) = world.ask_for(
+    let Ok(Reply::TopicsDeleted(deletions)) = world.call_as(
         &alice,
         delete(&[TopicRef::Id(id), TopicRef::Id(orders), named("secret")]),
     ) else {
@@ -263,18 +263,18 @@ fn nobody_learns_of_a_topic_that_he_may_not_describe() {
         "that id and name are of one topic is not said"
     );
     for deletion in &deletions {
-        assert!(is_denied(deletion.refused.as_ref().unwrap()));
+        assert!(is_denied(deletion.refusal.as_ref().unwrap()));
         let name = Some("orders".to_owned()).filter(|_| deletion.topic == Some(orders));
         if deletion.topic.is_some() {
             assert_eq!(deletion.name, name);
-            assert!(!deletion.refused.as_ref().unwrap().to_string().contains("secret"));
+            assert!(!deletion.refusal.as_ref().unwrap().to_string().contains("secret"));
         }
     }
 }
 
 #[test]
 fn what_somebody_may_not_create_does_not_count_towards_what_one_request_may() {
-    let mut world = world(&[allowed(Operation::Create, ResourceType::Topic, "mine")]);
+    let mut world = fixture(&[allowed(Operation::Create, ResourceType::Topic, "mine")]);
     let topic = |name: &str, partitions| NewTopic {
         name: name.to_owned(),
         partitions: Some(partitions),
@@ -288,7 +288,7 @@ fn what_somebody_may_not_create_does_not_count_towards_what_one_request_may() {
         entropy: 5,
     });
 
-    let result = world.ask_for(&user("alice"), command);
+    let result = world.call_as(&user("alice"), command);
 
     assert_eq!(refusal(result), None);
 }
@@ -318,11 +318,11 @@ proptest! {
         acls in proptest::collection::btree_set(some_acl(), 0..6),
         which in 0_usize..7,
     ) {
-        let mut world = world(&acls.into_iter().collect::<Vec<_>>());
+        let mut world = fixture(&acls.into_iter().collect::<Vec<_>>());
         world.take_committed();
         let before = world.image().clone();
 
-        let result = world.ask_for(&user("alice"), commands().remove(which).0);
+        let result = world.call_as(&user("alice"), commands().remove(which).0);
 
         if refusal(result).is_some_and(|refusal| is_denied(&refusal)) {
             prop_assert_eq!(world.take_committed(), vec![]);

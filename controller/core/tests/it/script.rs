@@ -14,9 +14,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use controller_core::command::{
-    AlterConfigs, AlterPartition, AssignDirectories, Assignment, Command, ConfigAlteration, ConfigOperation,
-    ConfigWish, CreatePartitions, CreateTopics, DeleteTopics, InSyncMember, InSyncProposal, MorePartitions,
-    NewTopic, Reassign, Reassignment, Reply, TopicRef,
+    AlterConfigs, AlterPartition, AlterPartitionEntry, AlterPartitionReassignments, AssignDirectories,
+    Command, ConfigAlteration, ConfigChange, ConfigOperation, CreatePartitions, CreateTopics, DeleteTopics,
+    IsrMember, NewPartitions, NewTopic, Reassignment, ReplicaAssignment, Reply, TopicRef,
 };
 use controller_core::driver::event::Effect;
 use controller_core::liveness::StreamEnd;
@@ -27,7 +27,7 @@ use ids::{
 use metadata::image::Partition;
 use metadata::record::{ConfigResource, LeaderChange, LeaderRecovery, PartitionChanged, Record};
 
-use crate::world::{Quorum, World, settings};
+use crate::world::{CommitMode, Fixture, settings};
 
 #[test]
 fn transcripts_come_out_as_written() {
@@ -38,7 +38,7 @@ fn transcripts_come_out_as_written() {
     for file in files {
         let text = std::fs::read_to_string(&file).unwrap();
         let (script, expected) = text.split_once("----\n").unwrap_or((&text, ""));
-        let actual = play(script);
+        let actual = run(script);
         if write {
             std::fs::write(&file, format!("{}----\n{actual}", script_with_end(script))).unwrap();
         } else if actual != expected {
@@ -72,9 +72,9 @@ fn script_with_end(script: &str) -> String {
     }
 }
 
-fn play(script: &str) -> String {
+fn run(script: &str) -> String {
     let mut keys: Vec<(&str, &str)> = Vec::new();
-    let mut player: Option<Player> = None;
+    let mut runner: Option<ScriptRunner> = None;
     for line in script.lines().map(str::trim) {
         if line.is_empty() || line.starts_with('#') {
             continue;
@@ -83,9 +83,11 @@ fn play(script: &str) -> String {
             keys.push(pair.split_once('=').expect("key=value"));
             continue;
         }
-        player.get_or_insert_with(|| Player::new(&keys)).line(line);
+        runner
+            .get_or_insert_with(|| ScriptRunner::new(&keys))
+            .run_line(line);
     }
-    player.expect("a script with at least one line").out
+    runner.expect("a script with at least one line").out
 }
 
 /// Words of a line: the verb, what stands alone, and `key=value` pairs.
@@ -96,7 +98,7 @@ struct Line<'a> {
 }
 
 impl<'a> Line<'a> {
-    fn of(text: &'a str) -> Self {
+    fn parse(text: &'a str) -> Self {
         let mut parts = text.split_whitespace();
         let verb = parts.next().expect("a verb");
         let (pairs, words): (Vec<&str>, Vec<&str>) = parts.partition(|part| part.contains('='));
@@ -110,7 +112,7 @@ impl<'a> Line<'a> {
         }
     }
 
-    fn says(&self, word: &str) -> bool {
+    fn has_word(&self, word: &str) -> bool {
         self.words.contains(&word)
     }
 
@@ -119,34 +121,34 @@ impl<'a> Line<'a> {
     }
 }
 
-struct Player {
-    world: World,
+struct ScriptRunner {
+    fixture: Fixture,
     out: String,
 }
 
-impl Player {
+impl ScriptRunner {
     fn new(keys: &[(&str, &str)]) -> Self {
-        let mut world = World::new(settings(keys));
-        world.take_committed();
-        world.take_notices();
+        let mut fixture = Fixture::new(settings(keys));
+        fixture.take_committed();
+        fixture.take_other_effects();
         Self {
-            world,
+            fixture,
             out: String::new(),
         }
     }
 
-    fn line(&mut self, text: &str) {
-        let line = Line::of(text);
-        let result = self.act(&line);
+    fn run_line(&mut self, text: &str) {
+        let line = Line::parse(text);
+        let result = self.execute(&line);
         let is_quiet = matches!(
             line.verb,
             "brokers" | "topic" | "quorum" | "beats" | "lease" | "log"
         );
-        let records = self.world.take_committed();
-        let notices = self.world.take_notices();
-        let told: Vec<String> = notices
+        let records = self.fixture.take_committed();
+        let effects = self.fixture.take_other_effects();
+        let lines: Vec<String> = effects
             .iter()
-            .map(notice)
+            .map(format_effect)
             .chain(
                 records
                     .iter()
@@ -155,22 +157,22 @@ impl Player {
             )
             .chain(result)
             .collect();
-        let is_waiting = told.iter().any(|line| line == "no answer yet");
-        if is_quiet && !is_waiting && !told.iter().any(|line| line.starts_with("refused")) {
-            self.world.replies.clear();
+        let is_waiting = lines.iter().any(|line| line == "no answer yet");
+        if is_quiet && !is_waiting && !lines.iter().any(|line| line.starts_with("refused")) {
+            self.fixture.replies.clear();
             return;
         }
         writeln!(self.out, "{text}").unwrap();
-        for line in told {
+        for line in lines {
             writeln!(self.out, "    {line}").unwrap();
         }
     }
 
-    fn act(&mut self, line: &Line<'_>) -> Option<String> {
+    fn execute(&mut self, line: &Line<'_>) -> Option<String> {
         match line.verb {
             "brokers" => {
                 let ids: Vec<i32> = line.words.iter().map(|id| id.parse().unwrap()).collect();
-                self.world.start(&ids);
+                self.fixture.start(&ids);
                 None
             }
             "topic" => self.create(line),
@@ -180,103 +182,107 @@ impl Player {
             "alter" => self.alter(line),
             "producer-ids" => {
                 let broker = line.broker();
-                let epoch = self.world.processes[&broker].epoch;
-                self.ask(Command::AllocateProducerIds { broker, epoch })
+                let epoch = self.fixture.brokers[&broker].epoch;
+                self.call(Command::AllocateProducerIds { broker, epoch })
             }
-            "moved" => self.moved(line),
-            "grow" => self.grow(line),
+            "moved" => self.assign_directory(line),
+            "grow" => self.create_partitions(line),
             "configure" => self.configure(line),
             "reassign" => self.reassign(line),
-            "unregister" => self.ask(Command::UnregisterBroker(line.broker())),
+            "unregister" => self.call(Command::UnregisterBroker(line.broker())),
             "elect" => self.elect(line),
             "preview" => self.preview(line),
             "log" => self.log(line),
             "reports" => self.reports(line),
-            "sees" => self.sees(line),
-            "finalise" => self.finalise(line),
-            "elect-preferred" => self.ask(Command::ElectPreferredLeaders),
+            "sees" => self.set_observation(line),
+            "finalise" => self.update_features(line),
+            "elect-preferred" => self.call(Command::ElectPreferredLeaders),
             "silence" => {
-                self.world.processes.get_mut(&line.broker()).unwrap().beats = false;
+                self.fixture
+                    .brokers
+                    .get_mut(&line.broker())
+                    .unwrap()
+                    .sends_heartbeats = false;
                 None
             }
             "close" => {
-                let end = if line.says("goodbye") {
+                let end = if line.has_word("goodbye") {
                     StreamEnd::Goodbye
                 } else {
                     StreamEnd::Broken
                 };
-                self.world.close(line.broker(), end);
+                self.fixture.close(line.broker(), end);
                 None
             }
             "wait" => {
                 let ms: u64 = line.words[0].trim_end_matches("ms").parse().unwrap();
-                self.world.pass(Duration::from_millis(ms));
-                self.elections_answered()
+                self.fixture.advance(Duration::from_millis(ms));
+                self.take_election_replies()
             }
             "stall" => {
                 let ms: u64 = line.words[0].trim_end_matches("ms").parse().unwrap();
-                self.world.stall(Duration::from_millis(ms));
+                self.fixture.stall(Duration::from_millis(ms));
                 None
             }
             "show" => Some(self.show(line.words[0])),
-            "where" => Some(self.lies_in(&line.words)),
+            "where" => Some(self.show_directories(&line.words)),
             "broker" => Some(self.broker(line.broker())),
             _ => match access::command(line) {
-                Some(command) => self.ask(command),
-                None => self.disturb(line),
+                Some(command) => self.call(command),
+                None => self.inject_fault(line),
             },
         }
     }
 
     /// What happens to the controller itself.
-    fn disturb(&mut self, line: &Line<'_>) -> Option<String> {
+    fn inject_fault(&mut self, line: &Line<'_>) -> Option<String> {
         match line.verb {
             "quorum" => {
-                self.world.quorum = if line.says("slow") {
-                    Quorum::Slow
+                self.fixture.commit_mode = if line.has_word("slow") {
+                    CommitMode::Manual
                 } else {
-                    Quorum::Prompt
+                    CommitMode::Immediate
                 };
                 None
             }
             "lease" => {
-                self.world.lease = line.says("on");
+                self.fixture.lease = line.has_word("on");
                 None
             }
             "commit" => {
-                self.world.commit();
-                self.answers()
+                self.fixture.commit();
+                self.take_replies()
             }
             "refuse" => {
-                self.world.refuse();
-                self.answers()
+                self.fixture.reject_proposal();
+                self.take_replies()
             }
             "lead" => {
-                self.world.lead();
-                self.answers()
+                self.fixture.become_leader();
+                self.take_replies()
             }
             "lose" => {
-                self.world.lose();
-                self.answers()
+                self.fixture.lose_leadership();
+                self.take_replies()
             }
             other => panic!("no such verb: {other}"),
         }
     }
 
     /// The answer of a command, or that it is still open.
-    fn ask(&mut self, command: Command) -> Option<String> {
-        let id = self.world.send(command);
-        match self.world.replies.remove(&id) {
-            Some(result) => answer(&result),
+    fn call(&mut self, command: Command) -> Option<String> {
+        let id = self.fixture.send(command);
+        match self.fixture.replies.remove(&id) {
+            Some(result) => format_reply(&result),
             None => Some("no answer yet".to_owned()),
         }
     }
 
     /// Answers that came since.
-    fn answers(&mut self) -> Option<String> {
-        let replies = std::mem::take(&mut self.world.replies);
-        let told: Vec<String> = replies.values().filter_map(answer).collect();
-        (!told.is_empty()).then(|| told.join("\n    "))
+    fn take_replies(&mut self) -> Option<String> {
+        let replies = std::mem::take(&mut self.fixture.replies);
+        let lines: Vec<String> = replies.values().filter_map(format_reply).collect();
+        (!lines.is_empty()).then(|| lines.join("\n    "))
     }
 
     fn create(&mut self, line: &Line<'_>) -> Option<String> {
@@ -290,7 +296,7 @@ impl Player {
                     topic.assignments = value
                         .split('/')
                         .zip(0..)
-                        .map(|(replicas, partition)| Assignment {
+                        .map(|(replicas, partition)| ReplicaAssignment {
                             partition,
                             replicas: ids(replicas),
                         })
@@ -301,7 +307,7 @@ impl Player {
                 key => topic.configs.push((key.to_owned(), Some((*value).to_owned()))),
             }
         }
-        self.ask(Command::CreateTopics(CreateTopics {
+        self.call(Command::CreateTopics(CreateTopics {
             topics: vec![topic],
             validate_only: false,
             timeout_ms: 1000,
@@ -312,22 +318,22 @@ impl Player {
 
     fn delete(&mut self, line: &Line<'_>) -> Option<String> {
         let topics = line.words.iter().map(|name| TopicRef::Name((*name).to_owned()));
-        self.ask(Command::DeleteTopics(DeleteTopics {
+        self.call(Command::DeleteTopics(DeleteTopics {
             topics: topics.collect(),
             timeout_ms: 1000,
             strict_quota: false,
         }))
     }
 
-    fn grow(&mut self, line: &Line<'_>) -> Option<String> {
-        let by_hand = line.pairs.get("replicas");
-        self.ask(Command::CreatePartitions(CreatePartitions {
-            topics: vec![MorePartitions {
+    fn create_partitions(&mut self, line: &Line<'_>) -> Option<String> {
+        let manual = line.pairs.get("replicas");
+        self.call(Command::CreatePartitions(CreatePartitions {
+            topics: vec![NewPartitions {
                 name: line.words[0].to_owned(),
                 count: line.pairs["to"].parse().unwrap(),
-                assignments: by_hand.map(|replicas| replicas.split('/').map(ids).collect()),
+                assignments: manual.map(|replicas| replicas.split('/').map(ids).collect()),
             }],
-            validate_only: line.says("validate-only"),
+            validate_only: line.has_word("validate-only"),
             timeout_ms: 1000,
             strict_quota: false,
             entropy: 1,
@@ -355,51 +361,56 @@ impl Player {
         });
         let deletes = line.words.iter().filter_map(|word| word.strip_prefix('-'));
         let deletes = deletes.map(|key| (key.to_owned(), ConfigOperation::Delete));
-        let wish = if line.says("replace") {
+        let request = if line.has_word("replace") {
             let pairs = line.pairs.iter();
-            ConfigWish::Replace(
+            ConfigChange::Replace(
                 pairs
                     .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
                     .collect(),
             )
         } else {
-            ConfigWish::Adjust(sets.chain(deletes).collect())
+            ConfigChange::Incremental(sets.chain(deletes).collect())
         };
-        self.ask(Command::AlterConfigs(AlterConfigs {
-            resources: vec![ConfigAlteration { resource, wish }],
-            validate_only: line.says("validate-only"),
+        self.call(Command::AlterConfigs(AlterConfigs {
+            resources: vec![ConfigAlteration {
+                resource,
+                change: request,
+            }],
+            validate_only: line.has_word("validate-only"),
         }))
     }
 
     /// A partition, and `to` whom; without that its reassignment is cancelled.
     fn reassign(&mut self, line: &Line<'_>) -> Option<String> {
         let (topic, index) = line.words[0].rsplit_once('-').expect("topic-partition");
-        self.ask(Command::Reassign(Reassign {
-            partitions: vec![Reassignment {
-                topic: topic.to_owned(),
-                partition: index.parse().unwrap(),
-                target: line.pairs.get("to").map(|to| ids(to)),
-            }],
-            keep_replication_factor: line.says("same-size"),
-            timeout_ms: 1000,
-        }))
+        self.call(Command::AlterPartitionReassignments(
+            AlterPartitionReassignments {
+                partitions: vec![Reassignment {
+                    topic: topic.to_owned(),
+                    partition: index.parse().unwrap(),
+                    target: line.pairs.get("to").map(|to| ids(to)),
+                }],
+                keep_replication_factor: line.has_word("same-size"),
+                timeout_ms: 1000,
+            },
+        ))
     }
 
     fn register(&mut self, line: &Line<'_>) -> Option<String> {
         let broker = line.broker();
-        let mut command = self.world.registration(broker);
-        let known = self.world.processes.get(&broker).cloned();
-        if line.says("cleanly") {
+        let mut command = self.fixture.registration(broker);
+        let known = self.fixture.brokers.get(&broker).cloned();
+        if line.has_word("cleanly") {
             command.previous_epoch = known.as_ref().map(|known| known.epoch);
         }
-        if line.says("not-heard") {
-            command.unserved = known.iter().map(|known| known.incarnation).collect();
+        if line.has_word("not-heard") {
+            command.unserved_incarnations = known.iter().map(|known| known.incarnation).collect();
         }
-        if line.says("again") {
+        if line.has_word("again") {
             command.incarnation = known.as_ref().expect("it ran before").incarnation;
         }
-        if line.says("elsewhere") {
-            command.directories = vec![DirectoryId(self.world.fresh_id())];
+        if line.has_word("elsewhere") {
+            command.directories = vec![DirectoryId(self.fixture.fresh_id())];
         }
         for (key, value) in &line.pairs {
             match *key {
@@ -410,16 +421,16 @@ impl Player {
                 other => panic!("no such key: {other}"),
             }
         }
-        match self.world.register(command) {
+        match self.fixture.register(command) {
             Ok(_) => None,
-            Err(refusal) => Some(refused(&refusal)),
+            Err(refusal) => Some(format_refusal(&refusal)),
         }
     }
 
     fn heartbeat(&mut self, line: &Line<'_>) -> Option<String> {
-        let mut heartbeat = self.world.heartbeat(line.broker());
-        heartbeat.want_fence = line.says("wants-fence");
-        heartbeat.want_shutdown = line.says("wants-shutdown");
+        let mut heartbeat = self.fixture.heartbeat(line.broker());
+        heartbeat.want_fence = line.has_word("wants-fence");
+        heartbeat.want_shutdown = line.has_word("wants-shutdown");
         for (key, value) in &line.pairs {
             match *key {
                 "applied" if *value == "nothing" => heartbeat.applied_end = None,
@@ -434,64 +445,64 @@ impl Player {
                 other => panic!("no such key: {other}"),
             }
         }
-        let id = self.world.beat_without_answer(heartbeat);
-        match self.world.replies.remove(&id) {
-            Some(result) => answer(&result),
+        let id = self.fixture.queue_heartbeat(heartbeat);
+        match self.fixture.replies.remove(&id) {
+            Some(result) => format_reply(&result),
             None => Some("no answer yet".to_owned()),
         }
     }
 
     fn alter(&mut self, line: &Line<'_>) -> Option<String> {
         let id = self.partition_id(line.words[0]);
-        let partition = self.world.image().partition(id).cloned();
+        let partition = self.fixture.image().partition(id).cloned();
         let by = line.pairs.get("by").map(|id| BrokerId(id.parse().unwrap()));
         let by = by
             .or(partition.as_ref().and_then(|it| it.leader))
             .expect("somebody asks");
-        let number = |key: &str, held: i32| line.pairs.get(key).map_or(held, |it| it.parse().unwrap());
-        let held = partition.as_deref();
-        let in_sync = line.pairs["in-sync"].split(',').map(|member| {
+        let number = |key: &str, current: i32| line.pairs.get(key).map_or(current, |it| it.parse().unwrap());
+        let current = partition.as_deref();
+        let isr = line.pairs["in-sync"].split(',').map(|member| {
             let (id, stale) = match member.strip_suffix("@stale") {
                 Some(id) => (id, true),
                 None => (member, false),
             };
             let broker = BrokerId(id.parse().unwrap());
-            let epoch = self.world.processes.get(&broker).map(|it| it.epoch);
-            InSyncMember {
+            let epoch = self.fixture.brokers.get(&broker).map(|it| it.epoch);
+            IsrMember {
                 broker,
                 epoch: epoch.map(|it| if stale { BrokerEpoch(it.0 - 1) } else { it }),
             }
         });
-        let wish = InSyncProposal {
+        let request = AlterPartitionEntry {
             partition: id,
-            leader_epoch: LeaderEpoch(number("leader-epoch", held.map_or(0, |it| it.leader_epoch.0))),
-            partition_epoch: PartitionEpoch(number("epoch", held.map_or(0, |it| it.epoch.0))),
-            in_sync: in_sync.collect(),
-            recovery: if line.says("recovering") {
+            leader_epoch: LeaderEpoch(number("leader-epoch", current.map_or(0, |it| it.leader_epoch.0))),
+            partition_epoch: PartitionEpoch(number("epoch", current.map_or(0, |it| it.epoch.0))),
+            isr: isr.collect(),
+            recovery: if line.has_word("recovering") {
                 LeaderRecovery::Recovering
             } else {
                 LeaderRecovery::Recovered
             },
         };
         let held_epoch = self
-            .world
-            .processes
+            .fixture
+            .brokers
             .get(&by)
             .map_or(BrokerEpoch(0), |it| it.epoch);
         let epoch = line
             .pairs
             .get("sender-epoch")
             .map(|it| BrokerEpoch(it.parse().unwrap()));
-        self.ask(Command::AlterPartition(AlterPartition {
+        self.call(Command::AlterPartition(AlterPartition {
             broker: by,
             epoch: epoch.unwrap_or(held_epoch),
-            partitions: vec![wish],
+            partitions: vec![request],
         }))
     }
 
     fn partition_id(&self, text: &str) -> PartitionId {
         let (name, index) = text.rsplit_once('-').expect("topic-partition");
-        let topic = self.world.image().topic_by_name(name).map(|topic| topic.id);
+        let topic = self.fixture.image().topic_by_name(name).map(|topic| topic.id);
         PartitionId {
             topic: topic.unwrap_or_default(),
             index: PartitionIndex(index.parse().unwrap()),
@@ -500,7 +511,7 @@ impl Player {
 
     fn named(&self, id: PartitionId) -> String {
         // A deleted topic is not in the last image any more, but in one before.
-        let images = self.world.images.iter().rev();
+        let images = self.fixture.images.iter().rev();
         let topic = images
             .map(|image| image.topics.get(&id.topic))
             .find_map(|topic| topic.cloned());
@@ -512,39 +523,39 @@ impl Player {
     }
 
     fn show(&self, text: &str) -> String {
-        match self.world.image().partition(self.partition_id(text)) {
+        match self.fixture.image().partition(self.partition_id(text)) {
             Some(partition) => state(partition),
             None => "there is none".to_owned(),
         }
     }
 
     /// `moved BROKER PARTITION to=DIRECTORY [epoch=N]`
-    fn moved(&mut self, line: &Line<'_>) -> Option<String> {
+    fn assign_directory(&mut self, line: &Line<'_>) -> Option<String> {
         let broker = line.broker();
         let given = line
             .pairs
             .get("epoch")
             .map(|epoch| BrokerEpoch(epoch.parse().unwrap()));
         let directory = DirectoryId(Uuid(line.pairs["to"].parse().unwrap()));
-        self.ask(Command::AssignDirectories(AssignDirectories {
+        self.call(Command::AssignDirectories(AssignDirectories {
             broker,
-            epoch: given.unwrap_or(self.world.processes[&broker].epoch),
+            epoch: given.unwrap_or(self.fixture.brokers[&broker].epoch),
             replicas: [(self.partition_id(line.words[1]), directory)].into(),
         }))
     }
 
     /// The directories of partitions, in the order of their replicas.
-    fn lies_in(&self, partitions: &[&str]) -> String {
-        let told = partitions.iter().map(|text| {
-            let held = self.world.image().partition(self.partition_id(text));
-            let names: Vec<String> = held.unwrap().directories.iter().map(directory).collect();
+    fn show_directories(&self, partitions: &[&str]) -> String {
+        let lines = partitions.iter().map(|text| {
+            let current = self.fixture.image().partition(self.partition_id(text));
+            let names: Vec<String> = current.unwrap().directories.iter().map(directory).collect();
             format!("{text} ({})", names.join(","))
         });
-        told.collect::<Vec<_>>().join("\n    ")
+        lines.collect::<Vec<_>>().join("\n    ")
     }
 
     fn broker(&self, id: BrokerId) -> String {
-        match self.world.image().brokers.get(&id) {
+        match self.fixture.image().brokers.get(&id) {
             None => "not registered".to_owned(),
             Some(broker) => format!(
                 "{}{}",
@@ -619,7 +630,7 @@ impl Player {
         let mut text = self.named(it.partition);
         let mut list = |name: &str, ids: &Option<Vec<BrokerId>>| {
             if let Some(ids) = ids {
-                write!(text, " {name}={}", list_of(ids)).unwrap();
+                write!(text, " {name}={}", format_ids(ids)).unwrap();
             }
         };
         list("in-sync", &it.isr);
@@ -637,7 +648,7 @@ impl Player {
             None => {}
         }
         if let Some(known) = it.last_known_leader {
-            write!(text, " last-known={}", somebody(known)).unwrap();
+            write!(text, " last-known={}", format_broker(known)).unwrap();
         }
         if let Some(recovery) = it.recovery {
             write!(text, " {recovery:?}").unwrap();
@@ -655,7 +666,7 @@ fn directories(text: &str) -> Vec<DirectoryId> {
     ids.map(|id| DirectoryId(Uuid(id.parse().unwrap()))).collect()
 }
 
-fn list_of(ids: &[BrokerId]) -> String {
+fn format_ids(ids: &[BrokerId]) -> String {
     let ids: Vec<String> = ids.iter().map(ToString::to_string).collect();
     format!("({})", ids.join(","))
 }
@@ -668,21 +679,21 @@ fn directory(id: &DirectoryId) -> String {
     }
 }
 
-fn somebody(id: Option<BrokerId>) -> String {
+fn format_broker(id: Option<BrokerId>) -> String {
     id.map_or_else(|| "nobody".to_owned(), |id| id.to_string())
 }
 
 fn state(partition: &Partition) -> String {
     let mut text = format!(
         "in-sync={} leader={}",
-        list_of(&partition.isr),
-        somebody(partition.leader)
+        format_ids(&partition.isr),
+        format_broker(partition.leader)
     );
     if !partition.elr.is_empty() {
-        write!(text, " eligible={}", list_of(&partition.elr)).unwrap();
+        write!(text, " eligible={}", format_ids(&partition.elr)).unwrap();
     }
     if partition.last_known_leader.is_some() {
-        write!(text, " last-known={}", somebody(partition.last_known_leader)).unwrap();
+        write!(text, " last-known={}", format_broker(partition.last_known_leader)).unwrap();
     }
     if partition.recovery == LeaderRecovery::Recovering {
         text.push_str(" Recovering");
@@ -691,16 +702,16 @@ fn state(partition: &Partition) -> String {
     text
 }
 
-fn refused(refusal: &Refusal) -> String {
+fn format_refusal(refusal: &Refusal) -> String {
     let kind = format!("{refusal:?}");
     let kind = kind.split([' ', '(', '{']).next().unwrap_or_default();
     format!("refused {kind}")
 }
 
-fn answer(result: &Result<Reply, Refusal>) -> Option<String> {
+fn format_reply(result: &Result<Reply, Refusal>) -> Option<String> {
     let reply = match result {
         Ok(reply) => reply,
-        Err(refusal) => return Some(refused(refusal)),
+        Err(refusal) => return Some(format_refusal(refusal)),
     };
     match reply {
         Reply::Heartbeat(it) => {
@@ -712,58 +723,64 @@ fn answer(result: &Result<Reply, Refusal>) -> Option<String> {
         }
         Reply::TopicsCreated(topics) => topics
             .iter()
-            .find_map(|it| it.result.as_ref().err().map(refused))
+            .find_map(|it| it.result.as_ref().err().map(format_refusal))
             .or(Some("created".to_owned())),
-        Reply::TopicsDeleted(topics) => topics.iter().find_map(|it| it.refused.as_ref().map(refused)),
+        Reply::TopicsDeleted(topics) => topics
+            .iter()
+            .find_map(|it| it.refusal.as_ref().map(format_refusal)),
         Reply::PartitionsAltered(outcomes) => match &outcomes[0].result {
-            Ok(standing) => Some(format!(
+            Ok(status) => Some(format!(
                 "answer in-sync={} leader={} epochs={}/{}",
-                list_of(&standing.in_sync),
-                somebody(standing.leader),
-                standing.leader_epoch,
-                standing.epoch
+                format_ids(&status.isr),
+                format_broker(status.leader),
+                status.leader_epoch,
+                status.epoch
             )),
-            Err(refusal) => Some(refused(refusal)),
+            Err(refusal) => Some(format_refusal(refusal)),
         },
         Reply::PartitionsCreated(topics) => topics
             .iter()
-            .find_map(|it| it.refused.as_ref().map(refused))
+            .find_map(|it| it.refusal.as_ref().map(format_refusal))
             .or(Some("grown".to_owned())),
         Reply::ConfigsAltered(refusals) => refusals
             .iter()
-            .find_map(|it| it.as_ref().map(refused))
+            .find_map(|it| it.as_ref().map(format_refusal))
             .or(Some("configured".to_owned())),
-        Reply::Reassigned(refusals) => refusals[0].as_ref().map(refused),
+        Reply::Reassigned(refusals) => refusals[0].as_ref().map(format_refusal),
         Reply::LeadersElected(outcomes) => {
-            let told = outcomes.iter().map(|it| {
-                let result = it.refused.as_ref().map_or("elected".to_owned(), refused);
+            let lines = outcomes.iter().map(|it| {
+                let result = it.refusal.as_ref().map_or("elected".to_owned(), format_refusal);
                 format!("{}-{} {result}", it.topic, it.partition)
             });
-            let told: Vec<String> = told.collect();
-            match told.is_empty() {
+            let lines: Vec<String> = lines.collect();
+            match lines.is_empty() {
                 true => Some("answer nothing".to_owned()),
-                false => Some(format!("answer {}", told.join(", "))),
+                false => Some(format!("answer {}", lines.join(", "))),
             }
         }
-        Reply::Surveyed(survey) => Some(format!("answer {survey}")),
+        Reply::ElectionPreviewed(election) => Some(format!("answer {election}")),
         Reply::ProducerIds { first, count } => Some(format!("answer first={first} count={count}")),
         Reply::Throttled { reply, .. } => {
-            answer(&Ok(reply.as_ref().clone())).map(|text| format!("{text}, throttled"))
+            format_reply(&Ok(reply.as_ref().clone())).map(|text| format!("{text}, throttled"))
         }
         Reply::Registered { .. } | Reply::Done => None,
-        reply => access::answer(reply),
+        reply => access::format_reply(reply),
     }
 }
 
-fn notice(effect: &Effect) -> String {
+fn format_effect(effect: &Effect) -> String {
     match effect {
         Effect::Activated { .. } => "activated".to_owned(),
-        Effect::Deposed { .. } => "deposed".to_owned(),
-        Effect::Silent(lapse) => {
-            let (broker, cause, silent) = (lapse.broker, lapse.cause, lapse.silent.as_millis());
+        Effect::Deactivated { .. } => "deposed".to_owned(),
+        Effect::BrokerFenced(expired) => {
+            let (broker, cause, silent) = (
+                expired.broker,
+                expired.cause,
+                expired.unresponsive_for.as_millis(),
+            );
             format!("broker {broker} is given up: {cause:?} after {silent} ms")
         }
-        Effect::ElectedUncleanly(survey) => format!("unclean: {survey}"),
+        Effect::UncleanElectionCommitted(election) => format!("unclean: {election}"),
         other => format!("{other:?}"),
     }
 }

@@ -1,24 +1,24 @@
 //! The rows of R2.1 to R2.9 and R2.40 to R2.43.
 
 use controller_core::command::{
-    Assignment, Command, CreateTopics, DeleteTopics, NewTopic, Reply, TopicCreation, TopicDeletion,
-    TopicMade, TopicRef,
+    Command, CreateTopicResult, CreateTopics, CreatedTopic, DeleteTopicResult, DeleteTopics, NewTopic,
+    ReplicaAssignment, Reply, TopicRef,
 };
 use controller_core::refusal::Refusal;
 use ids::{BrokerId, TopicId, Uuid};
 
-use crate::world::{World, settings};
+use crate::world::{Fixture, settings};
 
-fn world() -> World {
-    let mut world = World::new(settings(&[
+fn fixture() -> Fixture {
+    let mut fixture = Fixture::new(settings(&[
         ("num.partitions", "4"),
         ("default.replication.factor", "2"),
     ]));
-    world.start(&[1, 2, 3]);
-    world
+    fixture.start(&[1, 2, 3]);
+    fixture
 }
 
-fn create_all(world: &mut World, topics: Vec<NewTopic>) -> Vec<TopicCreation> {
+fn create_all(fixture: &mut Fixture, topics: Vec<NewTopic>) -> Vec<CreateTopicResult> {
     let command = CreateTopics {
         topics,
         validate_only: false,
@@ -26,14 +26,14 @@ fn create_all(world: &mut World, topics: Vec<NewTopic>) -> Vec<TopicCreation> {
         strict_quota: false,
         entropy: 7,
     };
-    match world.ask(Command::CreateTopics(command)) {
+    match fixture.call(Command::CreateTopics(command)) {
         Ok(Reply::TopicsCreated(topics)) => topics,
         other => panic!("{other:?}"),
     }
 }
 
-fn create(world: &mut World, topic: NewTopic) -> Result<TopicMade, Refusal> {
-    create_all(world, vec![topic]).remove(0).result
+fn create(fixture: &mut Fixture, topic: NewTopic) -> Result<CreatedTopic, Refusal> {
+    create_all(fixture, vec![topic]).remove(0).result
 }
 
 fn named(name: &str) -> NewTopic {
@@ -44,7 +44,7 @@ fn named(name: &str) -> NewTopic {
 }
 
 fn assigned(replicas: &[(i32, &[i32])]) -> NewTopic {
-    let assignments = replicas.iter().map(|(partition, ids)| Assignment {
+    let assignments = replicas.iter().map(|(partition, ids)| ReplicaAssignment {
         partition: *partition,
         replicas: ids.iter().map(|id| BrokerId(*id)).collect(),
     });
@@ -56,11 +56,11 @@ fn assigned(replicas: &[(i32, &[i32])]) -> NewTopic {
 
 #[test]
 fn what_the_creator_does_not_say_comes_from_the_controllers_file() {
-    let mut world = world();
-    let made = create(&mut world, named("orders")).unwrap();
-    assert_eq!((made.partitions, made.replication_factor), (4, 2));
+    let mut world = fixture();
+    let created = create(&mut world, named("orders")).unwrap();
+    assert_eq!((created.partitions, created.replication_factor), (4, 2));
     let topic = world.image().topic_by_name("orders").unwrap();
-    assert_eq!(topic.id, made.topic);
+    assert_eq!(topic.id, created.topic);
     for partition in topic.partitions.values() {
         assert_eq!(partition.isr, partition.replicas);
         assert_eq!(partition.leader, Some(partition.replicas[0]));
@@ -72,7 +72,7 @@ fn what_the_creator_does_not_say_comes_from_the_controllers_file() {
 
 #[test]
 fn names_that_cannot_name_a_topic_are_refused() {
-    let mut world = world();
+    let mut world = fixture();
     let long = "x".repeat(250);
     for name in ["", ".", "..", "a b", "a/b", "ä", "a\n", long.as_str()] {
         let refusal = create(&mut world, named(name)).unwrap_err();
@@ -90,7 +90,7 @@ fn names_that_cannot_name_a_topic_are_refused() {
 
 #[test]
 fn a_name_too_like_another_is_refused_and_one_that_exists_says_so_first() {
-    let mut world = world();
+    let mut world = fixture();
     create(&mut world, named("a.b")).unwrap();
     create(&mut world, named("plain")).unwrap();
     let like = create(&mut world, named("a_b")).unwrap_err();
@@ -110,7 +110,7 @@ fn a_name_too_like_another_is_refused_and_one_that_exists_says_so_first() {
 
 #[test]
 fn configuration_is_judged_before_counts_and_the_last_value_of_a_key_holds() {
-    let mut world = world();
+    let mut world = fixture();
     let with = |configs: &[(&str, Option<&str>)], partitions| NewTopic {
         configs: configs
             .iter()
@@ -130,15 +130,15 @@ fn configuration_is_judged_before_counts_and_the_last_value_of_a_key_holds() {
             "{configs:?}: {refusal}"
         );
     }
-    let twice = [("retention.ms", Some("x")), ("retention.ms", Some("2000"))];
-    create(&mut world, with(&twice, None)).unwrap();
+    let duplicates = [("retention.ms", Some("x")), ("retention.ms", Some("2000"))];
+    create(&mut world, with(&duplicates, None)).unwrap();
     let resource = metadata::record::ConfigResource::Topic("orders".to_owned());
     assert_eq!(world.image().config(&resource, "retention.ms"), Some("2000"));
 }
 
 #[test]
 fn replicas_by_hand_are_kept_in_order_and_every_bad_list_is_refused() {
-    let mut world = world();
+    let mut world = fixture();
     let both = NewTopic {
         partitions: Some(1),
         ..assigned(&[(0, &[1])])
@@ -165,8 +165,8 @@ fn replicas_by_hand_are_kept_in_order_and_every_bad_list_is_refused() {
             "{replicas:?}: {refusal}"
         );
     }
-    let made = create(&mut world, assigned(&[(1, &[2, 1]), (0, &[3, 1])])).unwrap();
-    assert_eq!((made.partitions, made.replication_factor), (2, 2));
+    let created = create(&mut world, assigned(&[(1, &[2, 1]), (0, &[3, 1])])).unwrap();
+    assert_eq!((created.partitions, created.replication_factor), (2, 2));
     let topic = world.image().topic_by_name("orders").unwrap();
     let replicas: Vec<Vec<i32>> = topic
         .partitions
@@ -178,10 +178,10 @@ fn replicas_by_hand_are_kept_in_order_and_every_bad_list_is_refused() {
 
 #[test]
 fn a_fenced_broker_may_be_named_and_starts_out_of_sync_unless_all_are() {
-    let mut world = world();
+    let mut world = fixture();
     let mut heartbeat = world.heartbeat(BrokerId(3));
     heartbeat.want_fence = true;
-    world.beat(heartbeat).unwrap();
+    world.send_heartbeat(heartbeat).unwrap();
     let refusal = create(&mut world, assigned(&[(0, &[3])])).unwrap_err();
     assert!(matches!(refusal, Refusal::InvalidReplicaAssignment(_)));
     create(&mut world, assigned(&[(0, &[3, 2])])).unwrap();
@@ -193,7 +193,7 @@ fn a_fenced_broker_may_be_named_and_starts_out_of_sync_unless_all_are() {
 
 #[test]
 fn counts_out_of_range_are_refused_the_replication_factor_first() {
-    let mut world = world();
+    let mut world = fixture();
     let with = |partitions, replication_factor| NewTopic {
         partitions: Some(partitions),
         replication_factor: Some(replication_factor),
@@ -215,7 +215,7 @@ fn counts_out_of_range_are_refused_the_replication_factor_first() {
 
 #[test]
 fn too_many_partitions_together_refuse_every_topic_of_the_request() {
-    let mut world = world();
+    let mut world = fixture();
     let with = |name: &str, partitions| NewTopic {
         partitions: Some(partitions),
         ..named(name)
@@ -230,21 +230,24 @@ fn too_many_partitions_together_refuse_every_topic_of_the_request() {
 
 #[test]
 fn a_name_given_twice_has_one_answer_and_is_not_created() {
-    let mut world = world();
+    let mut world = fixture();
     let topics = vec![named("twice"), named("once"), named("twice"), named("twice")];
-    let mut answers: Vec<(String, bool)> = create_all(&mut world, topics)
+    let mut responses: Vec<(String, bool)> = create_all(&mut world, topics)
         .into_iter()
         .map(|it| (it.name, matches!(it.result, Err(Refusal::InvalidRequest(_)))))
         .collect();
-    answers.sort();
-    assert_eq!(answers, [("once".to_owned(), false), ("twice".to_owned(), true)]);
+    responses.sort();
+    assert_eq!(
+        responses,
+        [("once".to_owned(), false), ("twice".to_owned(), true)]
+    );
     assert!(world.image().topic_by_name("twice").is_none());
     assert!(world.image().topic_by_name("once").is_some());
 }
 
 #[test]
 fn validating_answers_like_creating_and_writes_nothing() {
-    let mut world = world();
+    let mut world = fixture();
     let command = |topics, validate_only, timeout_ms| {
         Command::CreateTopics(CreateTopics {
             topics,
@@ -256,7 +259,7 @@ fn validating_answers_like_creating_and_writes_nothing() {
     };
     world.take_committed();
     let reply = world
-        .ask(command(vec![named("orders"), named("bad name")], true, 1))
+        .call(command(vec![named("orders"), named("bad name")], true, 1))
         .unwrap();
     let Reply::TopicsCreated(topics) = reply else {
         panic!("{reply:?}");
@@ -264,13 +267,13 @@ fn validating_answers_like_creating_and_writes_nothing() {
     assert!(topics[0].result.is_ok());
     assert!(topics[1].result.is_err());
     assert_eq!(world.take_committed(), []);
-    let late = world.ask(command(vec![named("orders")], false, 0));
+    let late = world.call(command(vec![named("orders")], false, 0));
     assert_eq!(late, Err(Refusal::TimedOut { timeout_ms: 0 }));
 }
 
 #[test]
 fn topic_ids_differ_and_hold_no_dash() {
-    let mut world = world();
+    let mut world = fixture();
     let topics: Vec<NewTopic> = (0..40).map(|at| named(&format!("topic{at}"))).collect();
     let mut ids: Vec<String> = create_all(&mut world, topics)
         .into_iter()
@@ -282,13 +285,13 @@ fn topic_ids_differ_and_hold_no_dash() {
     assert_eq!(ids.len(), 40);
 }
 
-fn delete(world: &mut World, topics: Vec<TopicRef>) -> Vec<TopicDeletion> {
+fn delete(fixture: &mut Fixture, topics: Vec<TopicRef>) -> Vec<DeleteTopicResult> {
     let command = Command::DeleteTopics(DeleteTopics {
         topics,
         timeout_ms: 1000,
         strict_quota: false,
     });
-    match world.ask(command) {
+    match fixture.call(command) {
         Ok(Reply::TopicsDeleted(topics)) => topics,
         other => panic!("{other:?}"),
     }
@@ -300,15 +303,15 @@ fn name(name: &str) -> TopicRef {
 
 #[test]
 fn topics_are_deleted_by_name_or_id_with_one_record_each() {
-    let mut world = world();
+    let mut world = fixture();
     let by_name = create(&mut world, named("by-name")).unwrap().topic;
     let by_id = create(&mut world, named("by-id")).unwrap().topic;
     world.take_committed();
     let deletions = delete(&mut world, vec![name("by-name"), TopicRef::Id(by_id)]);
-    let expected = |text: &str, topic| TopicDeletion {
+    let expected = |text: &str, topic| DeleteTopicResult {
         name: Some(text.to_owned()),
         topic: Some(topic),
-        refused: None,
+        refusal: None,
     };
     assert_eq!(
         deletions,
@@ -321,7 +324,7 @@ fn topics_are_deleted_by_name_or_id_with_one_record_each() {
 
 #[test]
 fn a_topic_hit_twice_is_kept_and_what_is_unknown_is_said_so() {
-    let mut world = world();
+    let mut world = fixture();
     let id = create(&mut world, named("orders")).unwrap().topic;
     let nothing = TopicId(Uuid(9));
     let deletions = delete(
@@ -337,7 +340,7 @@ fn a_topic_hit_twice_is_kept_and_what_is_unknown_is_said_so() {
     );
     let refused: Vec<(Option<&str>, Option<TopicId>, &Refusal)> = deletions
         .iter()
-        .map(|it| (it.name.as_deref(), it.topic, it.refused.as_ref().unwrap()))
+        .map(|it| (it.name.as_deref(), it.topic, it.refusal.as_ref().unwrap()))
         .collect();
     assert_eq!(refused.len(), 4);
     assert!(matches!(
@@ -355,11 +358,11 @@ fn a_topic_hit_twice_is_kept_and_what_is_unknown_is_said_so() {
 
 #[test]
 fn deletion_can_be_disabled() {
-    let mut world = World::new(settings(&[("delete.topic.enable", "false")]));
+    let mut fixture = Fixture::new(settings(&[("delete.topic.enable", "false")]));
     let command = Command::DeleteTopics(DeleteTopics {
         topics: vec![name("orders")],
         timeout_ms: 1000,
         strict_quota: false,
     });
-    assert_eq!(world.ask(command), Err(Refusal::TopicDeletionDisabled));
+    assert_eq!(fixture.call(command), Err(Refusal::TopicDeletionDisabled));
 }

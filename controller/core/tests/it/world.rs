@@ -27,7 +27,7 @@ use metadata::testimony::{FailureKind, Suspicion, WitnessReport};
 /// How often a broker of the test says that it lives.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 /// The same while it misses another.
-const HURRIED_INTERVAL: Duration = Duration::from_millis(100);
+const FAST_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The settings of a test, with some keys of the controller's file.
 pub fn settings(keys: &[(&str, &str)]) -> Settings {
@@ -45,35 +45,35 @@ pub fn settings(keys: &[(&str, &str)]) -> Settings {
 
 /// A broker process as the test plays it.
 #[derive(Clone, Debug)]
-pub struct Process {
+pub struct FakeBroker {
     pub epoch: BrokerEpoch,
     pub incarnation: IncarnationId,
     pub directories: Vec<DirectoryId>,
     pub rack: Option<String>,
     /// Whether it sends heartbeats while time passes.
-    pub beats: bool,
+    pub sends_heartbeats: bool,
     pub stream: Option<StreamId>,
     /// Where its logs end, and what it knows to be committed. Of others it says nothing, as an older release does.
     pub logs: BTreeMap<PartitionId, (LogEndPosition, i64)>,
     /// What it sees of others: how they do not answer, and since when.
-    sees: BTreeMap<BrokerId, Option<(FailureKind, Duration)>>,
-    next_beat: Duration,
+    observations: BTreeMap<BrokerId, Option<(FailureKind, Duration)>>,
+    next_heartbeat: Duration,
 }
 
 /// What the log does with proposals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Quorum {
+pub enum CommitMode {
     /// Commits at once.
-    Prompt,
+    Immediate,
     /// Keeps them until told.
-    Slow,
+    Manual,
 }
 
 /// The controller and all around it.
-pub struct World {
+pub struct Fixture {
     pub driver: Driver,
-    pub processes: BTreeMap<BrokerId, Process>,
-    pub quorum: Quorum,
+    pub brokers: BTreeMap<BrokerId, FakeBroker>,
+    pub commit_mode: CommitMode,
     /// Whether a quorum acknowledges the leader as time passes.
     pub lease: bool,
     /// Proposed, and neither committed nor refused.
@@ -83,7 +83,7 @@ pub struct World {
     /// Everything that was committed since somebody looked.
     pub committed: Vec<Record>,
     /// Effects other than proposals, replies and publications since somebody looked.
-    pub notices: Vec<Effect>,
+    pub other_effects: Vec<Effect>,
     now: Duration,
     next_tick: Duration,
     position: u64,
@@ -93,12 +93,12 @@ pub struct World {
     pub images: Vec<Arc<Image>>,
 }
 
-impl World {
+impl Fixture {
     /// An active controller of an empty cluster.
     pub fn new(settings: Settings) -> Self {
-        let mut world = Self::follower(settings, Image::default());
-        world.lead();
-        world
+        let mut fixture = Self::follower(settings, Image::default());
+        fixture.become_leader();
+        fixture
     }
 
     /// A node that follows, with a state to start from.
@@ -113,14 +113,14 @@ impl World {
         }
         Self {
             driver: Driver::new(settings, image, LogPosition(0)),
-            processes: BTreeMap::new(),
-            quorum: Quorum::Prompt,
+            brokers: BTreeMap::new(),
+            commit_mode: CommitMode::Immediate,
             lease: true,
             proposed: VecDeque::new(),
             term: Term(0),
             replies: BTreeMap::new(),
             committed: Vec::new(),
-            notices: Vec::new(),
+            other_effects: Vec::new(),
             now: Duration::from_secs(1000),
             next_tick: Duration::from_secs(1000),
             position: 0,
@@ -157,37 +157,37 @@ impl World {
                 Effect::Publish(publication) => {
                     self.images.push(Arc::clone(&publication.image));
                     if let Some(published) = publication.batch
-                        && published.application == ReplayOutcome::Applied
+                        && published.outcome == ReplayOutcome::Applied
                     {
                         self.committed.extend(published.batch.records.iter().cloned());
                     }
                 }
-                notice => self.notices.push(notice),
+                other => self.other_effects.push(other),
             }
         }
-        if self.quorum == Quorum::Prompt {
+        if self.commit_mode == CommitMode::Immediate {
             self.commit_all();
         }
     }
 
     /// Takes the leadership of the next term, and has its blank entry applied.
-    pub fn lead(&mut self) {
-        self.lead_without_blank();
+    pub fn become_leader(&mut self) {
+        self.become_leader_without_blank();
         self.acknowledge();
-        self.blank();
+        self.apply_blank();
     }
 
-    pub fn lead_without_blank(&mut self) {
+    pub fn become_leader_without_blank(&mut self) {
         self.term = Term(self.term.0 + 1);
         let log_end = LogPosition(self.position + 1);
-        self.step(Event::Led {
+        self.step(Event::BecameLeader {
             term: self.term,
             log_end,
         });
     }
 
-    pub fn blank(&mut self) {
-        self.applied(self.term, Entry::Blank);
+    pub fn apply_blank(&mut self) {
+        self.apply_entry(self.term, Entry::Blank);
     }
 
     pub fn acknowledge(&mut self) {
@@ -197,15 +197,15 @@ impl World {
         });
     }
 
-    pub fn lose(&mut self) {
-        self.step(Event::Lost);
+    pub fn lose_leadership(&mut self) {
+        self.step(Event::LeadershipLost);
         self.proposed.clear();
     }
 
     /// A snapshot takes the place of the log so far.
     pub fn install(&mut self, image: Image) {
         self.position += 100;
-        self.step(Event::Installed {
+        self.step(Event::SnapshotInstalled {
             position: LogPosition(self.position),
             image: Box::new(image),
         });
@@ -215,7 +215,7 @@ impl World {
         self.next_command
     }
 
-    pub fn applied(&mut self, term: Term, entry: Entry) {
+    pub fn apply_entry(&mut self, term: Term, entry: Entry) {
         self.position += 1;
         let position = LogPosition(self.position);
         self.step(Event::Applied {
@@ -230,7 +230,7 @@ impl World {
         let Some((term, _, bytes)) = self.proposed.pop_front() else {
             return false;
         };
-        self.applied(term, Entry::Batch(bytes));
+        self.apply_entry(term, Entry::Batch(bytes));
         true
     }
 
@@ -239,9 +239,9 @@ impl World {
     }
 
     /// Refuses the oldest proposal.
-    pub fn refuse(&mut self) {
+    pub fn reject_proposal(&mut self) {
         let (term, base_offset, _) = self.proposed.pop_front().expect("something is proposed");
-        self.step(Event::Refused { term, base_offset });
+        self.step(Event::ProposalRejected { term, base_offset });
     }
 
     pub fn send(&mut self, command: Command) -> CommandId {
@@ -262,13 +262,13 @@ impl World {
     }
 
     /// The answer to a client, which must come at once.
-    pub fn ask_for(&mut self, requester: &Requester, command: Command) -> Result<Reply, Refusal> {
+    pub fn call_as(&mut self, requester: &Requester, command: Command) -> Result<Reply, Refusal> {
         let id = self.send_for(requester, "", command);
         self.replies.get(&id).expect("the answer comes at once").clone()
     }
 
     /// A command under the name of a request, as a broker forwards it.
-    pub fn send_named(&mut self, request_id: &str, command: Command) -> CommandId {
+    pub fn send_with_request_id(&mut self, request_id: &str, command: Command) -> CommandId {
         let provenance = Provenance {
             request_id: request_id.to_owned(),
             ..Provenance::default()
@@ -297,14 +297,14 @@ impl World {
     }
 
     /// Sends a command whose answer must come at once.
-    pub fn ask(&mut self, command: Command) -> Result<Reply, Refusal> {
+    pub fn call(&mut self, command: Command) -> Result<Reply, Refusal> {
         let id = self.send(command);
         self.replies.get(&id).expect("the answer comes at once").clone()
     }
 
     /// A registration of a new process, with the defaults of the test.
     pub fn registration(&mut self, broker: BrokerId) -> RegisterBroker {
-        let known = self.processes.get(&broker);
+        let known = self.brokers.get(&broker);
         let directories = known.map_or_else(
             || vec![DirectoryId(Uuid(u128::try_from(broker.0).unwrap() + 500))],
             |known| known.directories.clone(),
@@ -324,7 +324,7 @@ impl World {
             rack,
             directories,
             previous_epoch: None,
-            unserved: Vec::new(),
+            unserved_incarnations: Vec::new(),
         }
     }
 
@@ -338,79 +338,81 @@ impl World {
         let Reply::Registered { epoch } = reply else {
             panic!("a registration is answered with an epoch");
         };
-        let process = Process {
+        let process = FakeBroker {
             epoch,
             incarnation,
             directories,
             rack,
-            beats: true,
+            sends_heartbeats: true,
             stream: Some(stream),
             logs: BTreeMap::new(),
-            sees: BTreeMap::new(),
-            next_beat: self.now + HEARTBEAT_INTERVAL,
+            observations: BTreeMap::new(),
+            next_heartbeat: self.now + HEARTBEAT_INTERVAL,
         };
-        self.processes.insert(broker, process);
+        self.brokers.insert(broker, process);
         Ok(epoch)
     }
 
     /// A heartbeat of a process that has applied everything and wants to serve.
     pub fn heartbeat(&self, broker: BrokerId) -> Heartbeat {
-        let logs = self.processes[&broker]
+        let logs = self.brokers[&broker]
             .logs
             .iter()
-            .filter_map(|(id, &(reach, committed_end))| {
+            .filter_map(|(id, &(log_end, committed_end))| {
                 let leader_epoch = self.image().partition(*id)?.leader_epoch;
                 Some((
                     *id,
                     LogReport {
                         leader_epoch,
-                        log_end: reach,
+                        log_end,
                         committed_end,
                     },
                 ))
             });
         Heartbeat {
             broker,
-            epoch: self.processes[&broker].epoch,
+            epoch: self.brokers[&broker].epoch,
             applied_end: Some(self.image().next_offset),
             want_fence: false,
             want_shutdown: false,
             offline_directories: Vec::new(),
             full_directories: Vec::new(),
             cordoned_directories: None,
-            logs: logs.collect(),
-            testimony: self.testimony(broker),
+            log_reports: logs.collect(),
+            witness_reports: self.witness_reports(broker),
         }
     }
 
     /// From now on a broker gets answers from another, or does not in this way. It says so at once.
-    pub fn sees(&mut self, witness: BrokerId, other: BrokerId, sign: Option<FailureKind>) {
-        let process = self.processes.get_mut(&witness).unwrap();
-        process.sees.insert(other, sign.map(|sign| (sign, self.now)));
-        process.next_beat = self.now;
+    pub fn set_observation(&mut self, witness: BrokerId, other: BrokerId, kind: Option<FailureKind>) {
+        let process = self.brokers.get_mut(&witness).unwrap();
+        process
+            .observations
+            .insert(other, kind.map(|kind| (kind, self.now)));
+        process.next_heartbeat = self.now;
     }
 
-    fn testimony(&self, witness: BrokerId) -> Vec<WitnessReport> {
-        let doubt = |(sign, since): (FailureKind, Duration)| Suspicion {
-            kind: sign,
+    fn witness_reports(&self, witness: BrokerId) -> Vec<WitnessReport> {
+        let suspicion = |(kind, since): (FailureKind, Duration)| Suspicion {
+            kind,
             duration: self.now - since,
         };
-        let seen = self.processes[&witness].sees.iter();
+        let seen = self.brokers[&witness].observations.iter();
         seen.map(|(broker, seen)| WitnessReport {
             broker: *broker,
-            epoch: self.processes[broker].epoch,
-            suspicion: seen.map(doubt),
+            epoch: self.brokers[broker].epoch,
+            suspicion: seen.map(suspicion),
         })
         .collect()
     }
 
-    pub fn beat(&mut self, heartbeat: Heartbeat) -> Result<Reply, Refusal> {
-        let id = self.beat_without_answer(heartbeat);
+    pub fn send_heartbeat(&mut self, heartbeat: Heartbeat) -> Result<Reply, Refusal> {
+        let id = self.queue_heartbeat(heartbeat);
         self.replies.get(&id).expect("the answer comes at once").clone()
     }
 
-    pub fn beat_without_answer(&mut self, heartbeat: Heartbeat) -> CommandId {
-        let stream = self.processes[&heartbeat.broker].stream;
+    pub fn queue_heartbeat(&mut self, heartbeat: Heartbeat) -> CommandId {
+        let stream = self.brokers[&heartbeat.broker].stream;
         self.send_on(stream, Command::Heartbeat(heartbeat))
     }
 
@@ -419,25 +421,25 @@ impl World {
         for id in brokers {
             let command = self.registration(BrokerId(*id));
             self.register(command).unwrap();
-            self.beat(self.heartbeat(BrokerId(*id))).unwrap();
+            self.send_heartbeat(self.heartbeat(BrokerId(*id))).unwrap();
         }
     }
 
     pub fn close(&mut self, broker: BrokerId, end: StreamEnd) {
-        let stream = self.processes.get_mut(&broker).and_then(|it| it.stream.take());
+        let stream = self.brokers.get_mut(&broker).and_then(|it| it.stream.take());
         let stream = stream.expect("the broker has a stream");
         self.step(Event::StreamClosed { stream, end });
     }
 
     /// Lets time pass: brokers beat, the quorum acknowledges, ticks come when they are due.
-    pub fn pass(&mut self, duration: Duration) {
+    pub fn advance(&mut self, duration: Duration) {
         let end = self.now + duration;
         while self.next_tick <= end {
             self.now = self.next_tick;
             if self.lease {
                 self.acknowledge();
             }
-            self.beats_due();
+            self.send_due_heartbeats();
             self.step(Event::Tick);
             self.next_tick = self.now + Duration::from_millis(TICK_INTERVAL_MS);
         }
@@ -450,26 +452,26 @@ impl World {
         self.next_tick = self.now;
     }
 
-    fn beats_due(&mut self) {
+    fn send_due_heartbeats(&mut self) {
         let due: Vec<BrokerId> = self
-            .processes
+            .brokers
             .iter()
-            .filter(|(_, process)| process.beats && process.next_beat <= self.now)
+            .filter(|(_, process)| process.sends_heartbeats && process.next_heartbeat <= self.now)
             .map(|(id, _)| *id)
             .collect();
         for id in due {
-            let process = self.processes.get_mut(&id).unwrap();
-            let doubts = process.sees.values().any(Option::is_some);
-            process.next_beat = self.now
-                + if doubts {
-                    HURRIED_INTERVAL
+            let process = self.brokers.get_mut(&id).unwrap();
+            let has_suspicions = process.observations.values().any(Option::is_some);
+            process.next_heartbeat = self.now
+                + if has_suspicions {
+                    FAST_HEARTBEAT_INTERVAL
                 } else {
                     HEARTBEAT_INTERVAL
                 };
             let mut heartbeat = self.heartbeat(id);
             // A plain life sign: what the broker is stays what it is.
             heartbeat.want_fence = self.image().brokers.get(&id).is_none_or(|broker| broker.fenced);
-            self.beat_without_answer(heartbeat);
+            self.queue_heartbeat(heartbeat);
         }
     }
 
@@ -477,7 +479,7 @@ impl World {
         std::mem::take(&mut self.committed)
     }
 
-    pub fn take_notices(&mut self) -> Vec<Effect> {
-        std::mem::take(&mut self.notices)
+    pub fn take_other_effects(&mut self) -> Vec<Effect> {
+        std::mem::take(&mut self.other_effects)
     }
 }

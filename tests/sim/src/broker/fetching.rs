@@ -9,7 +9,7 @@ use broker_core::producer_ids::Block;
 use broker_core::replica::{IsrAnswer, IsrRefusal, PartitionState, Proposal};
 use bytes::Bytes;
 use controller_core::command::{
-    AlterPartition, Command, InSyncMember, InSyncProposal, PartitionOutcome, Reply,
+    AlterPartition, AlterPartitionEntry, Command, IsrMember, PartitionOutcome, Reply,
 };
 use controller_core::refusal::Refusal;
 use ids::{BrokerId, LeaderEpoch, Moment, PartitionId};
@@ -80,14 +80,14 @@ impl Broker {
         let (Some(active), Some(epoch)) = (self.active, self.lifecycle.epoch()) else {
             return self.proposals.failed(now);
         };
-        let proposed = |proposal: &Proposal| InSyncProposal {
+        let proposed = |proposal: &Proposal| AlterPartitionEntry {
             partition: proposal.partition,
             leader_epoch: proposal.leader_epoch,
             partition_epoch: proposal.partition_epoch,
-            in_sync: proposal
+            isr: proposal
                 .in_sync
                 .iter()
-                .map(|member| InSyncMember {
+                .map(|member| IsrMember {
                     broker: member.broker,
                     epoch: member.epoch,
                 })
@@ -302,7 +302,7 @@ fn outcome_of(outcome: &PartitionOutcome) -> Result<PartitionState, IsrRefusal> 
         Ok(standing) => Ok(PartitionState {
             leader: standing.leader,
             leader_epoch: standing.leader_epoch,
-            in_sync: standing.in_sync.clone(),
+            in_sync: standing.isr.clone(),
             epoch: standing.epoch,
         }),
         Err(refusal) => Err(match refusal {

@@ -43,11 +43,11 @@ impl Broker {
                 let wanted = log_reports::wanted(&self.applied, self.config.me)
                     .filter(|_| heartbeat.wish != Wish::StayFenced);
                 let word = Word::Heartbeat(Heartbeat {
-                    logs: wanted
+                    log_reports: wanted
                         .filter_map(|id| Some((id, self.hosted.get(&id)?.report())))
                         .collect(),
                     cordoned_directories: None,
-                    testimony: self.testimony.clone(),
+                    witness_reports: self.testimony.clone(),
                     broker: self.config.me,
                     epoch: heartbeat.epoch,
                     applied_end: heartbeat.applied_end,
@@ -116,7 +116,7 @@ impl Broker {
             rack: None,
             directories: self.dirs.ids(),
             previous_epoch: found.as_ref().map(|stop| stop.epoch),
-            unserved: found.map(|stop| stop.unserved).unwrap_or_default(),
+            unserved_incarnations: found.map(|stop| stop.unserved).unwrap_or_default(),
         }
     }
 

@@ -3,7 +3,7 @@
 //! What is acknowledged is promised by the `min.insync.replicas` of that moment: once it was lowered anywhere, nobody loses
 //! data any more for the rest of a run.
 
-use controller_core::command::{AlterConfigs, Command, ConfigAlteration, ConfigOperation, ConfigWish};
+use controller_core::command::{AlterConfigs, Command, ConfigAlteration, ConfigChange, ConfigOperation};
 use metadata::record::ConfigResource;
 
 use crate::chance::Chance;
@@ -53,7 +53,7 @@ impl World {
         let operation = value.map_or(ConfigOperation::Delete, ConfigOperation::Set);
         let alteration = ConfigAlteration {
             resource: ConfigResource::Topic(name),
-            wish: ConfigWish::Adjust(vec![(key.to_owned(), operation)]),
+            change: ConfigChange::Incremental(vec![(key.to_owned(), operation)]),
         };
         let resources = vec![alteration];
         let validate_only = false;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use controller_core::command::Survey;
+use controller_core::command::UncleanElection;
 use ids::{BrokerId, PartitionId};
 use metadata::delta::Delta;
 use metadata::image::{Image, LogEndPosition};
@@ -86,11 +86,11 @@ impl World {
     }
 
     /// Shows the judges what the logs of those who were heard really hold.
-    pub(super) fn notice_election(&mut self, survey: &Survey, last_known: Option<BrokerId>) {
+    pub(super) fn notice_election(&mut self, survey: &UncleanElection, last_known: Option<BrokerId>) {
         let heard = survey
             .replicas
             .iter()
-            .filter(|it| it.can_lead && it.reach.is_some());
+            .filter(|it| it.can_lead && it.log_end.is_some());
         let logs: Vec<(BrokerId, LogEndPosition)> = heard
             .filter_map(|it| Some((it.broker, self.reach(it.broker, survey.id)?)))
             .collect();

@@ -1,6 +1,6 @@
 //! An administrator gives partitions other replicas while they are used, more or fewer, and changes his mind.
 
-use controller_core::command::{Command, Reassign, Reassignment};
+use controller_core::command::{AlterPartitionReassignments, Command, Reassignment};
 use ids::BrokerId;
 use metadata::image::Partition;
 
@@ -28,7 +28,7 @@ impl World {
             }
         }
         let told = format!("reassigned: {partitions:?}");
-        let command = Command::Reassign(Reassign {
+        let command = Command::AlterPartitionReassignments(AlterPartitionReassignments {
             partitions,
             keep_replication_factor: false,
             timeout_ms: 5000,

@@ -1,6 +1,6 @@
 //! Trouble that costs no host, and the judge of it: nobody who serves may be given up.
 
-use controller_core::liveness::{FenceCause, Lapse};
+use controller_core::liveness::{ExpiredSession, FenceCause};
 
 use super::{Happening, World};
 use crate::marks::Mark;
@@ -60,7 +60,7 @@ impl World {
         (!half.is_empty()).then(|| format!("brokers {half:?} are {how}"))
     }
 
-    pub(super) fn notice_given_up(&mut self, lapse: &Lapse) {
+    pub(super) fn notice_given_up(&mut self, lapse: &ExpiredSession) {
         match lapse.cause {
             FenceCause::ClosedPort => self.marks.reached(Mark::GivenUpForClosedPort),
             FenceCause::Silence => self.marks.reached(Mark::GivenUpForSilence),

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use controller_core::command::{
-    AlterClientQuotas, Command, FeatureUpdate, LimitWish, QuotaAlteration, UpdateFeatures, UpgradeType,
+    AlterClientQuotas, Command, FeatureUpdate, QuotaAlteration, QuotaOp, UpdateFeatures, UpgradeType,
 };
 use metadata::access::Rate;
 use metadata::feature::{self, MILLRACE_VERSION, SupportedFeatures};
@@ -100,11 +100,11 @@ impl World {
 fn quota(is_set: bool) -> Command {
     let wish = QuotaAlteration {
         entity: vec![("user".to_owned(), Some("alice".to_owned()))],
-        limits: vec![(
+        ops: vec![(
             "producer_byte_rate".to_owned(),
             Rate::new(1_024.0)
                 .filter(|_| is_set)
-                .map_or(LimitWish::Remove, LimitWish::Set),
+                .map_or(QuotaOp::Remove, QuotaOp::Set),
         )],
     };
     Command::AlterClientQuotas(AlterClientQuotas {

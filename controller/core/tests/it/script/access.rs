@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use controller_core::command::{
-    AlterClientQuotas, AlterUserScramCredentials, Command, CreateAcls, DeleteAcls, GivenAcl, LimitWish,
-    QuotaAlteration, Reply, ScramUpsertion,
+    AlterClientQuotas, AlterUserScramCredentials, Command, CreateAcls, DeleteAcls, QuotaAlteration, QuotaOp,
+    RawAcl, Reply, ScramUpsertion,
 };
 use controller_core::refusal::Refusal;
 use metadata::access::{
@@ -13,7 +13,7 @@ use metadata::access::{
 };
 use metadata::record::Record;
 
-use super::{Line, refused};
+use super::{Line, format_refusal};
 
 /// The command of a line, if it is one about these.
 pub fn command(line: &Line<'_>) -> Option<Command> {
@@ -27,20 +27,20 @@ pub fn command(line: &Line<'_>) -> Option<Command> {
     }
 }
 
-fn word<T: Copy>(all: &[T], name: fn(T) -> &'static str, text: &str) -> Option<T> {
+fn parse_enum<T: Copy>(all: &[T], name: fn(T) -> &'static str, text: &str) -> Option<T> {
     all.iter().copied().find(|word| name(*word) == text)
 }
 
 /// `User:alice READ TOPIC orders`, with `prefixed` and `from=HOST` where it is so.
 fn add(line: &Line<'_>, permission: Permission) -> Command {
-    let resource = word(ResourceType::ALL, ResourceType::name, line.words[2]);
-    let operation = word(Operation::ALL, Operation::name, line.words[1]);
-    let pattern = match line.says("prefixed") {
+    let resource = parse_enum(ResourceType::ALL, ResourceType::name, line.words[2]);
+    let operation = parse_enum(Operation::ALL, Operation::name, line.words[1]);
+    let pattern = match line.has_word("prefixed") {
         true => PatternType::Prefixed,
         false => PatternType::Literal,
     };
     Command::CreateAcls(CreateAcls {
-        acls: vec![GivenAcl {
+        acls: vec![RawAcl {
             resource_type: resource.map_or(99, ResourceType::number),
             pattern_type: pattern.number(),
             name: line.words[3].to_owned(),
@@ -74,7 +74,7 @@ fn remove(line: &Line<'_>) -> Command {
             other => panic!("no such key: {other}"),
         })
     });
-    let odd = line.says("odd").then_some(None);
+    let odd = line.has_word("odd").then_some(None);
     Command::DeleteAcls(DeleteAcls {
         filters: named.chain(odd).collect(),
     })
@@ -90,19 +90,19 @@ fn quota(line: &Line<'_>) -> Command {
         .map(|(kind, text)| ((*kind).to_owned(), name(text)));
     let set = limits.into_iter().map(|(key, value)| {
         let rate = Rate::new(value.parse().unwrap());
-        let wish = rate.map_or(LimitWish::Senseless((*value).to_owned()), LimitWish::Set);
-        ((*key).to_owned(), wish)
+        let request = rate.map_or(QuotaOp::Invalid((*value).to_owned()), QuotaOp::Set);
+        ((*key).to_owned(), request)
     });
     let removed = line.words.iter().filter_map(|word| word.strip_prefix('-'));
-    let removed = removed.map(|key| (key.to_owned(), LimitWish::Remove));
+    let removed = removed.map(|key| (key.to_owned(), QuotaOp::Remove));
     let alteration = QuotaAlteration {
         entity: entity.collect(),
-        limits: set.chain(removed).collect(),
+        ops: set.chain(removed).collect(),
     };
-    let times = if line.says("twice") { 2 } else { 1 };
+    let times = if line.has_word("twice") { 2 } else { 1 };
     Command::AlterClientQuotas(AlterClientQuotas {
         entries: vec![alteration; times],
-        validate_only: line.says("validate-only"),
+        validate_only: line.has_word("validate-only"),
     })
 }
 
@@ -140,11 +140,11 @@ fn credential(line: &Line<'_>) -> Command {
 
 pub fn record(record: &Record) -> Option<String> {
     Some(match record {
-        Record::AclAdded(acl) => format!("AclAdded {}", rule(acl)),
-        Record::AclRemoved(acl) => format!("AclRemoved {}", rule(acl)),
+        Record::AclAdded(acl) => format!("AclAdded {}", format_acl(acl)),
+        Record::AclRemoved(acl) => format!("AclRemoved {}", format_acl(acl)),
         Record::QuotaSet { entity, key, rate } => {
             let rate = rate.map_or("none".to_owned(), |rate| rate.get().to_string());
-            format!("QuotaSet {} {}={rate}", whom(entity), key.name())
+            format!("QuotaSet {} {}={rate}", format_entity(entity), key.name())
         }
         Record::ScramCredentialSet {
             user,
@@ -161,7 +161,7 @@ pub fn record(record: &Record) -> Option<String> {
     })
 }
 
-fn rule(acl: &Acl) -> String {
+fn format_acl(acl: &Acl) -> String {
     let mut text = format!(
         "{} {} {} {} {}",
         acl.permission, acl.principal, acl.operation, acl.resource_type, acl.name
@@ -175,7 +175,7 @@ fn rule(acl: &Acl) -> String {
     text
 }
 
-fn whom(entity: &QuotaEntity) -> String {
+fn format_entity(entity: &QuotaEntity) -> String {
     let parts = EntityKind::ALL.into_iter().filter_map(|kind| {
         Some(match entity.component(kind)? {
             EntityName::Default => format!("{}=*", kind.name()),
@@ -185,23 +185,23 @@ fn whom(entity: &QuotaEntity) -> String {
     parts.collect::<Vec<_>>().join(" ")
 }
 
-pub fn answer(reply: &Reply) -> Option<String> {
-    let outcome = |refusal: &Option<Refusal>| refusal.as_ref().map_or("done".to_owned(), refused);
-    let told: Vec<String> = match reply {
+pub fn format_reply(reply: &Reply) -> Option<String> {
+    let outcome = |refusal: &Option<Refusal>| refusal.as_ref().map_or("done".to_owned(), format_refusal);
+    let lines: Vec<String> = match reply {
         Reply::AclsCreated(refusals) => refusals.iter().map(outcome).collect(),
         Reply::AclsDeleted(results) => {
-            let told = |result: &Result<Vec<Acl>, Refusal>| match result {
+            let lines = |result: &Result<Vec<Acl>, Refusal>| match result {
                 Ok(acls) => format!("found {}", acls.len()),
-                Err(refusal) => refused(refusal),
+                Err(refusal) => format_refusal(refusal),
             };
-            results.iter().map(told).collect()
+            results.iter().map(lines).collect()
         }
-        Reply::QuotasAltered(outcomes) => outcomes.iter().map(|it| outcome(&it.refused)).collect(),
+        Reply::QuotasAltered(outcomes) => outcomes.iter().map(|it| outcome(&it.refusal)).collect(),
         Reply::ScramCredentialsAltered(outcomes) => outcomes
             .iter()
-            .map(|it| format!("{} {}", it.user, outcome(&it.refused)))
+            .map(|it| format!("{} {}", it.user, outcome(&it.refusal)))
             .collect(),
         other => panic!("no answer about these: {other:?}"),
     };
-    Some(told.join(", "))
+    Some(lines.join(", "))
 }

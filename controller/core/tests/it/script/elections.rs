@@ -2,25 +2,25 @@
 
 use std::time::Duration;
 
-use controller_core::command::{Command, ElectLeaders, ElectionKind};
+use controller_core::command::{Command, ElectLeaders, ElectionType};
 use controller_core::driver::event::TICK_INTERVAL_MS;
 use controller_core::refusal::PartitionName;
 use ids::{BrokerId, LeaderEpoch};
 use metadata::image::LogEndPosition;
 
-use super::{Line, Player};
+use super::{Line, ScriptRunner};
 
-impl Player {
+impl ScriptRunner {
     /// `preferred` or `unclean`, then partitions; none is all of them.
     pub(super) fn elect(&mut self, line: &Line<'_>) -> Option<String> {
         let kind = match line.words[0] {
-            "preferred" => ElectionKind::Preferred,
-            "unclean" => ElectionKind::Unclean,
+            "preferred" => ElectionType::Preferred,
+            "unclean" => ElectionType::Unclean,
             other => panic!("no such election: {other}"),
         };
         let named = line.words[1..].iter().map(|text| name(text));
         let named: Vec<(String, i32)> = named.map(|it| (it.0, it.1)).collect();
-        self.ask(Command::ElectLeaders(ElectLeaders {
+        self.call(Command::ElectLeaders(ElectLeaders {
             kind,
             partitions: (!named.is_empty()).then_some(named),
             timeout_ms: 10_000,
@@ -28,42 +28,43 @@ impl Player {
     }
 
     pub(super) fn preview(&mut self, line: &Line<'_>) -> Option<String> {
-        self.ask(Command::PreviewElection(name(line.words[0])))
+        self.call(Command::PreviewElection(name(line.words[0])))
     }
 
     /// `log BROKER PARTITION end=N [epoch=N] [committed=N]`: what its heartbeats say from now on.
     pub(super) fn log(&mut self, line: &Line<'_>) -> Option<String> {
         let number = |key: &str| line.pairs.get(key).map(|it| it.parse::<i32>().unwrap());
-        let reach = LogEndPosition {
+        let log_end = LogEndPosition {
             last_epoch: number("epoch").map(LeaderEpoch),
             end_offset: number("end").unwrap().into(),
         };
         let id = self.partition_id(line.words[1]);
-        let logs = &mut self.world.processes.get_mut(&line.broker()).unwrap().logs;
-        logs.insert(id, (reach, number("committed").unwrap_or(0).into()));
+        let logs = &mut self.fixture.brokers.get_mut(&line.broker()).unwrap().logs;
+        logs.insert(id, (log_end, number("committed").unwrap_or(0).into()));
         None
     }
 
     /// `reports BROKER…`: they send a heartbeat, and a tick passes.
     pub(super) fn reports(&mut self, line: &Line<'_>) -> Option<String> {
         for id in &line.words {
-            self.world
-                .beat(self.world.heartbeat(BrokerId(id.parse().unwrap())))
+            self.fixture
+                .send_heartbeat(self.fixture.heartbeat(BrokerId(id.parse().unwrap())))
                 .unwrap();
         }
-        self.world.pass(Duration::from_millis(TICK_INTERVAL_MS));
-        self.elections_answered()
+        self.fixture.advance(Duration::from_millis(TICK_INTERVAL_MS));
+        self.take_election_replies()
     }
 
     /// The answers that waited for reports.
-    pub(super) fn elections_answered(&mut self) -> Option<String> {
-        use controller_core::command::Reply::{LeadersElected, Surveyed};
-        let replies = self
-            .world
-            .replies
-            .extract_if(.., |_, it| matches!(it, Ok(LeadersElected(_) | Surveyed(_))));
-        let told: Vec<String> = replies.filter_map(|(_, reply)| super::answer(&reply)).collect();
-        (!told.is_empty()).then(|| told.join("\n    "))
+    pub(super) fn take_election_replies(&mut self) -> Option<String> {
+        use controller_core::command::Reply::{ElectionPreviewed, LeadersElected};
+        let replies = self.fixture.replies.extract_if(.., |_, it| {
+            matches!(it, Ok(LeadersElected(_) | ElectionPreviewed(_)))
+        });
+        let lines: Vec<String> = replies
+            .filter_map(|(_, reply)| super::format_reply(&reply))
+            .collect();
+        (!lines.is_empty()).then(|| lines.join("\n    "))
     }
 }
 

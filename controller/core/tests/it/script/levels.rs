@@ -5,12 +5,12 @@ use ids::ControllerId;
 use metadata::feature::{self, SupportedFeatures};
 use metadata::record::{LevelRange, Record};
 
-use super::{Line, Player};
+use super::{Line, ScriptRunner};
 
-impl Player {
+impl ScriptRunner {
     /// `finalise upgrade|downgrade|unsafe|odd NAME=LEVEL…`, with `dry-run`, `older-controller` or `silent-controller` where it is
     /// so. Operators read a refusal, so it is told whole.
-    pub(super) fn finalise(&mut self, line: &Line<'_>) -> Option<String> {
+    pub(super) fn update_features(&mut self, line: &Line<'_>) -> Option<String> {
         let kind = match line.words[0] {
             "upgrade" => Some(UpgradeType::Upgrade),
             "downgrade" => Some(UpgradeType::SafeDowngrade),
@@ -22,21 +22,21 @@ impl Player {
             level: level.parse().unwrap(),
             kind,
         });
-        let other = match line.says("older-controller") {
+        let other = match line.has_word("older-controller") {
             true => Some(feature::first_release_features()),
-            false => Some(feature::supported_features()).filter(|_| !line.says("silent-controller")),
+            false => Some(feature::supported_features()).filter(|_| !line.has_word("silent-controller")),
         };
-        let asked = self.world.ask(Command::UpdateFeatures(UpdateFeatures {
+        let result = self.fixture.call(Command::UpdateFeatures(UpdateFeatures {
             updates: updates.collect(),
-            validate_only: line.says("dry-run"),
+            validate_only: line.has_word("dry-run"),
             controllers: [
                 (ControllerId(101), Some(feature::supported_features())),
                 (ControllerId(102), other),
             ]
             .into(),
         }));
-        self.world.replies.clear();
-        Some(asked.map_or_else(|refusal| format!("refused: {refusal}"), |_| "done".to_owned()))
+        self.fixture.replies.clear();
+        Some(result.map_or_else(|refusal| format!("refused: {refusal}"), |_| "done".to_owned()))
     }
 }
 
