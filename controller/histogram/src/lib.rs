@@ -47,10 +47,10 @@ impl<T> Histogram<T> {
     pub fn percentile_stats(&self) -> PercentileStats {
         let samples: u64 = self.counts.iter().sum();
         let above = |permille: u128| {
-            let (wanted, mut seen) = ((u128::from(samples) * permille).div_ceil(1000), 0);
+            let (requested, mut seen) = ((u128::from(samples) * permille).div_ceil(1000), 0);
             let bits = self.counts.iter().take_while(|count| {
                 seen += u128::from(**count);
-                seen < wanted
+                seen < requested
             });
             u64::MAX.checked_shr(u64::BITS - bits.count() as u32).unwrap_or(0)
         };
