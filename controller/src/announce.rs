@@ -5,16 +5,16 @@ use metadata::delta::Delta;
 use metadata::image::Image;
 
 /// Tells what a committed batch changed in brokers and topics.
-pub fn changes(before: &Image, delta: &Delta) {
+pub fn log_delta(before: &Image, delta: &Delta) {
     for (broker, after) in &delta.brokers {
         match (before.brokers.get(broker), after) {
             (_, None) => tracing::info!(%broker, "broker unregistered"),
-            (held, Some(after)) if held.is_none_or(|held| held.epoch != after.epoch) => {
+            (previous, Some(after)) if previous.is_none_or(|previous| previous.epoch != after.epoch) => {
                 tracing::info!(%broker, epoch = %after.epoch, "broker registered");
             }
-            (Some(held), Some(after)) => {
+            (Some(previous), Some(after)) => {
                 let epoch = after.epoch;
-                if held.fenced != after.fenced {
+                if previous.fenced != after.fenced {
                     let change = if after.fenced {
                         "broker fenced"
                     } else {
@@ -22,7 +22,7 @@ pub fn changes(before: &Image, delta: &Delta) {
                     };
                     tracing::info!(%broker, %epoch, "{change}");
                 }
-                if !held.in_controlled_shutdown && after.in_controlled_shutdown {
+                if !previous.in_controlled_shutdown && after.in_controlled_shutdown {
                     tracing::info!(%broker, %epoch, "broker shutting down in order");
                 }
             }

@@ -10,17 +10,17 @@ use tonic::Request;
 
 /// What is known of a caller beside his own words; nothing in plain text.
 #[derive(Clone, Debug, Default)]
-pub struct Claims(Option<Peer>);
+pub struct CallerIdentity(Option<Peer>);
 
-impl Claims {
+impl CallerIdentity {
     /// Of whoever sent this.
-    pub fn of<T>(request: &Request<T>) -> Claims {
+    pub fn from_request<T>(request: &Request<T>) -> CallerIdentity {
         let caller = request.extensions().get::<Caller>();
-        Claims(caller.and_then(|caller| caller.peer.clone()))
+        CallerIdentity(caller.and_then(|caller| caller.peer.clone()))
     }
 
     /// Whether he showed who he is.
-    pub fn is_known(&self) -> bool {
+    pub fn is_authenticated(&self) -> bool {
         self.0.is_some()
     }
 
@@ -28,19 +28,19 @@ impl Claims {
     ///
     /// # Errors
     /// Why not, with what his certificate says.
-    pub fn expect_broker(&self, id: i32) -> Result<(), String> {
-        self.expect(Role::Broker, id)
+    pub fn verify_broker(&self, id: i32) -> Result<(), String> {
+        self.verify(Role::Broker, id)
     }
 
     /// Whether he can be this controller.
     ///
     /// # Errors
-    /// As [`Self::expect_broker`].
-    pub fn expect_controller(&self, id: i32) -> Result<(), String> {
-        self.expect(Role::Controller, id)
+    /// As [`Self::verify_broker`].
+    pub fn verify_controller(&self, id: i32) -> Result<(), String> {
+        self.verify(Role::Controller, id)
     }
 
-    fn expect(&self, role: Role, id: i32) -> Result<(), String> {
+    fn verify(&self, role: Role, id: i32) -> Result<(), String> {
         let Some(Peer {
             principal,
             node: Some((named_role, named)),
@@ -51,15 +51,15 @@ impl Claims {
         if (*named_role, *named) == (role, NodeId(id)) {
             return Ok(());
         }
-        let (claimed, shown) = (called(role), called(*named_role));
+        let (claimed, certified) = (role_name(role), role_name(*named_role));
         Err(format!(
-            "it says that it is {claimed} {id}, and its certificate, {principal}, is that of {shown} {named}: each node needs a \
+            "it says that it is {claimed} {id}, and its certificate, {principal}, is that of {certified} {named}: each node needs a \
              certificate of its own (ssl.keystore.location)"
         ))
     }
 }
 
-fn called(role: Role) -> &'static str {
+fn role_name(role: Role) -> &'static str {
     match role {
         Role::Broker => "broker",
         Role::Controller => "controller",
@@ -72,28 +72,28 @@ mod tests {
 
     use super::*;
 
-    fn shown(node: Option<(Role, NodeId)>) -> Claims {
+    fn identity(node: Option<(Role, NodeId)>) -> CallerIdentity {
         let principal = Principal::user("CN=node");
-        Claims(Some(Peer { principal, node }))
+        CallerIdentity(Some(Peer { principal, node }))
     }
 
     #[test]
     fn nobody_is_another_node_than_his_certificate_names() {
-        let broker = shown(Some((Role::Broker, NodeId(1))));
-        assert_eq!(broker.expect_broker(1), Ok(()));
-        let refused = broker.expect_broker(2).unwrap_err();
+        let broker = identity(Some((Role::Broker, NodeId(1))));
+        assert_eq!(broker.verify_broker(1), Ok(()));
+        let refused = broker.verify_broker(2).unwrap_err();
         assert!(
             refused.contains("broker 2") && refused.contains("that of broker 1"),
             "{refused}"
         );
-        assert!(broker.expect_controller(1).is_err());
+        assert!(broker.verify_controller(1).is_err());
     }
 
     #[test]
     fn a_certificate_that_names_no_node_may_be_any_of_them() {
-        for caller in [Claims::default(), shown(None)] {
-            assert_eq!(caller.expect_broker(1), Ok(()));
-            assert_eq!(caller.expect_controller(101), Ok(()));
+        for caller in [CallerIdentity::default(), identity(None)] {
+            assert_eq!(caller.verify_broker(1), Ok(()));
+            assert_eq!(caller.verify_controller(101), Ok(()));
         }
     }
 }

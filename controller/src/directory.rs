@@ -15,23 +15,23 @@ use ids::{ControllerId, DirectoryId, Uuid};
 
 use crate::meta_properties;
 
-const META: &str = "meta.properties";
+const META_PROPERTIES: &str = "meta.properties";
 const META_BYTES_MAX: u64 = 64 * 1024;
 
 /// Why a directory cannot be used. The display is one line.
 #[derive(Debug)]
-pub enum Unfit {
+pub enum MetadataDirError {
     /// It belongs to somebody else, or says something that we never write.
     Foreign {
         /// The directory.
         dir: PathBuf,
         /// What it says and what was expected.
-        why: String,
+        reason: String,
     },
     /// Another process uses it.
     InUse(PathBuf),
     /// The disk failed.
-    Fault {
+    Io {
         /// The directory.
         dir: PathBuf,
         /// How.
@@ -39,44 +39,44 @@ pub enum Unfit {
     },
 }
 
-impl fmt::Display for Unfit {
+impl fmt::Display for MetadataDirError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Foreign { dir, why } => write!(f, "{}: {why}", dir.join(META).display()),
+            Self::Foreign { dir, reason } => write!(f, "{}: {reason}", dir.join(META_PROPERTIES).display()),
             Self::InUse(dir) => write!(f, "{}: another process uses this directory", dir.display()),
-            Self::Fault { dir, fault } => write!(f, "{}: {fault}", dir.display()),
+            Self::Io { dir, fault } => write!(f, "{}: {fault}", dir.display()),
         }
     }
 }
 
-impl std::error::Error for Unfit {}
+impl std::error::Error for MetadataDirError {}
 
 /// A directory that this process holds.
 #[derive(Debug)]
-pub struct Directory {
+pub struct MetadataDir {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     node: ControllerId,
     id: DirectoryId,
-    known: MetaProperties,
-    unnamed: Option<String>,
+    properties: MetaProperties,
+    missing_id_reason: Option<String>,
     _lock: LockGuard,
 }
 
-impl Directory {
+impl MetadataDir {
     /// Locks the directory, creating it if needed, and checks whose it is. A new one gets an id at once, so that the
     /// id is the same whenever it is asked for. A damaged `meta.properties` is left as it is.
     ///
     /// # Errors
-    /// [`Unfit`].
+    /// [`MetadataDirError`].
     pub fn open(
         disk: Arc<dyn Disk>,
         path: &Path,
         node: ControllerId,
         cluster_id: Option<&str>,
         entropy: &dyn Entropy,
-    ) -> Result<Directory, Unfit> {
-        let failed = |fault| Unfit::Fault {
+    ) -> Result<MetadataDir, MetadataDirError> {
+        let failed = |fault| MetadataDirError::Io {
             dir: path.to_owned(),
             fault,
         };
@@ -84,29 +84,33 @@ impl Directory {
         let lock = disk
             .lock(&path.join(".lock"))
             .map_err(|fault| match fault.kind() {
-                io::ErrorKind::WouldBlock => Unfit::InUse(path.to_owned()),
+                io::ErrorKind::WouldBlock => MetadataDirError::InUse(path.to_owned()),
                 _ => failed(fault),
             })?;
-        let mut directory = Directory {
+        let mut directory = MetadataDir {
             disk,
             path: path.to_owned(),
             node,
-            id: DirectoryId(Uuid::from_random_bits(draw(entropy))),
-            known: MetaProperties::default(),
-            unnamed: None,
+            id: DirectoryId(Uuid::from_random_bits(random_u128(entropy))),
+            properties: MetaProperties::default(),
+            missing_id_reason: None,
             _lock: lock,
         };
-        let lacks = match directory.disk.exists(&path.join(META)).map_err(failed)? {
+        let missing = match directory
+            .disk
+            .exists(&path.join(META_PROPERTIES))
+            .map_err(failed)?
+        {
             false => Some("it is gone"),
             true => {
                 directory.read(cluster_id)?;
-                let has_id = directory.known.directory_id.is_some();
-                (!has_id && directory.unnamed.is_none()).then_some("it has no directory.id")
+                let has_id = directory.properties.directory_id.is_some();
+                (!has_id && directory.missing_id_reason.is_none()).then_some("it has no directory.id")
             }
         };
-        if let Some(lacks) = lacks {
+        if let Some(missing) = missing {
             directory.write().map_err(failed)?;
-            directory.unnamed = Some(lacks.to_owned());
+            directory.missing_id_reason = Some(missing.to_owned());
         }
         Ok(directory)
     }
@@ -123,26 +127,26 @@ impl Directory {
 
     /// The cluster that it belongs to, if that was known when it was opened.
     pub fn cluster_id(&self) -> Option<&str> {
-        self.known.cluster_id.as_deref()
+        self.properties.cluster_id.as_deref()
     }
 
     /// What was drawn when that was founded, if it is known.
     pub fn founding_id(&self) -> Option<&str> {
-        self.known.founding_id.as_deref()
+        self.properties.founding_id.as_deref()
     }
 
     /// Why its `meta.properties` did not say which directory this is, if it did not. The id is a new one then. Nothing is
     /// wrong with that if there is nothing else here.
-    pub fn unnamed(&self) -> Option<&str> {
-        self.unnamed.as_deref()
+    pub fn missing_id_reason(&self) -> Option<&str> {
+        self.missing_id_reason.as_deref()
     }
 
     /// Makes it belong to a cluster, durably.
     ///
     /// # Errors
     /// The disk's.
-    pub fn join(&mut self, cluster_id: &str) -> io::Result<()> {
-        self.known.cluster_id = Some(cluster_id.to_owned());
+    pub fn set_cluster_id(&mut self, cluster_id: &str) -> io::Result<()> {
+        self.properties.cluster_id = Some(cluster_id.to_owned());
         self.write()
     }
 
@@ -150,8 +154,8 @@ impl Directory {
     ///
     /// # Errors
     /// The disk's.
-    pub fn go_back_to(&mut self, founding_id: &str) -> io::Result<()> {
-        self.known.founding_id = Some(founding_id.to_owned());
+    pub fn set_founding_id(&mut self, founding_id: &str) -> io::Result<()> {
+        self.properties.founding_id = Some(founding_id.to_owned());
         self.write()
     }
 
@@ -159,9 +163,12 @@ impl Directory {
     ///
     /// # Errors
     /// The disk's.
-    pub fn begin_anew(&mut self, aside: &Path, entropy: &dyn Entropy) -> io::Result<()> {
-        self.disk.rename(&self.path.join(META), &aside.join(META))?;
-        self.id = DirectoryId(Uuid::from_random_bits(draw(entropy)));
+    pub fn assign_new_id(&mut self, backup_dir: &Path, entropy: &dyn Entropy) -> io::Result<()> {
+        self.disk.rename(
+            &self.path.join(META_PROPERTIES),
+            &backup_dir.join(META_PROPERTIES),
+        )?;
+        self.id = DirectoryId(Uuid::from_random_bits(random_u128(entropy)));
         self.write()
     }
 
@@ -169,36 +176,38 @@ impl Directory {
     ///
     /// # Errors
     /// The disk's.
-    pub fn be_again(&mut self, id: DirectoryId) -> io::Result<()> {
+    pub fn restore_id(&mut self, id: DirectoryId) -> io::Result<()> {
         self.id = id;
         self.write()
     }
 
-    fn read(&mut self, expected_cluster: Option<&str>) -> Result<(), Unfit> {
-        let read = self.disk.read_file(&self.path.join(META), META_BYTES_MAX);
+    fn read(&mut self, expected_cluster: Option<&str>) -> Result<(), MetadataDirError> {
+        let read = self
+            .disk
+            .read_file(&self.path.join(META_PROPERTIES), META_BYTES_MAX);
         let bytes = match read {
             Ok(bytes) => bytes,
             Err(fault) if fault.kind() == io::ErrorKind::InvalidData => {
-                self.unnamed = Some(fault.to_string());
+                self.missing_id_reason = Some(fault.to_string());
                 return Ok(());
             }
             Err(fault) => {
-                return Err(Unfit::Fault {
-                    dir: self.path.join(META),
+                return Err(MetadataDirError::Io {
+                    dir: self.path.join(META_PROPERTIES),
                     fault,
                 });
             }
         };
-        match meta_properties::read(&bytes, self.node, expected_cluster) {
-            Ok(known) => {
-                self.id = known.directory_id.unwrap_or(self.id);
-                self.known = known;
+        match meta_properties::parse(&bytes, self.node, expected_cluster) {
+            Ok(properties) => {
+                self.id = properties.directory_id.unwrap_or(self.id);
+                self.properties = properties;
             }
-            Err(MetaPropertiesError::Damaged(why)) => self.unnamed = Some(why),
-            Err(MetaPropertiesError::Foreign(why)) => {
-                return Err(Unfit::Foreign {
+            Err(MetaPropertiesError::Damaged(reason)) => self.missing_id_reason = Some(reason),
+            Err(MetaPropertiesError::Foreign(reason)) => {
+                return Err(MetadataDirError::Foreign {
                     dir: self.path.clone(),
-                    why,
+                    reason,
                 });
             }
         }
@@ -206,15 +215,19 @@ impl Directory {
     }
 
     fn write(&mut self) -> io::Result<()> {
-        self.known.directory_id = Some(self.id);
-        self.known.node_id = self.node.0;
-        let text = format!("#\n{}", self.known.render());
-        replace_file(self.disk.as_ref(), &self.path.join(META), text.as_bytes())
+        self.properties.directory_id = Some(self.id);
+        self.properties.node_id = self.node.0;
+        let text = format!("#\n{}", self.properties.render());
+        replace_file(
+            self.disk.as_ref(),
+            &self.path.join(META_PROPERTIES),
+            text.as_bytes(),
+        )
     }
 }
 
 /// 128 random bits.
-pub fn draw(entropy: &dyn Entropy) -> u128 {
+pub fn random_u128(entropy: &dyn Entropy) -> u128 {
     u128::from(entropy.next_u64()) << 64 | u128::from(entropy.next_u64())
 }
 
@@ -223,9 +236,14 @@ mod tests {
     use super::*;
     use host::{OsDisk, SeededEntropy};
 
-    fn open(dir: &Path, node: i32, cluster: Option<&str>, seed: u64) -> Result<Directory, Unfit> {
+    fn open(
+        dir: &Path,
+        node: i32,
+        cluster: Option<&str>,
+        seed: u64,
+    ) -> Result<MetadataDir, MetadataDirError> {
         let entropy = SeededEntropy::new(seed);
-        Directory::open(Arc::new(OsDisk), dir, ControllerId(node), cluster, &entropy)
+        MetadataDir::open(Arc::new(OsDisk), dir, ControllerId(node), cluster, &entropy)
     }
 
     #[test]
@@ -233,7 +251,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let mut first = open(dir.path(), 1, None, 1).unwrap();
         let id = first.id();
-        first.join("AAAAAAAAAAAAAAAAAAAAAw").unwrap();
+        first.set_cluster_id("AAAAAAAAAAAAAAAAAAAAAw").unwrap();
         drop(first);
 
         let again = open(dir.path(), 1, None, 2).unwrap();
@@ -247,7 +265,10 @@ mod tests {
     #[test]
     fn a_directory_of_another_node_or_cluster_is_refused_in_one_line() {
         let dir = tempfile::tempdir().unwrap();
-        open(dir.path(), 1, None, 1).unwrap().join("ours").unwrap();
+        open(dir.path(), 1, None, 1)
+            .unwrap()
+            .set_cluster_id("ours")
+            .unwrap();
 
         let other_node = open(dir.path(), 2, None, 1).unwrap_err().to_string();
         let other_cluster = open(dir.path(), 1, Some("theirs"), 1).unwrap_err().to_string();
@@ -263,6 +284,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let _first = open(dir.path(), 1, None, 1).unwrap();
 
-        assert!(matches!(open(dir.path(), 1, None, 1), Err(Unfit::InUse(_))));
+        assert!(matches!(
+            open(dir.path(), 1, None, 1),
+            Err(MetadataDirError::InUse(_))
+        ));
     }
 }

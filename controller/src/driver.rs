@@ -29,40 +29,40 @@ use tokio::time::MissedTickBehavior;
 
 use crate::announce;
 use crate::history::History;
-use crate::inbox::{Answer, Asking, Input};
+use crate::inbox::{CommandOrigin, CommandResult, DriverInput};
 use crate::metrics::ControllerMetrics;
-use crate::published::Published;
-use crate::quorum::{Committed, Dump, Outcome, Quorum};
+use crate::published::PublishedMetadata;
+use crate::quorum::{Committed, ProposalFuture, RaftNode, SnapshotContents};
 
-type Refused = (Term, MetadataOffset);
-type Outcomes = FuturesUnordered<futures::future::BoxFuture<'static, Option<Refused>>>;
+type RejectedProposal = (Term, MetadataOffset);
+type ProposalFutures = FuturesUnordered<futures::future::BoxFuture<'static, Option<RejectedProposal>>>;
 
 /// What the driver's task works on.
-pub struct Shell {
+pub struct DriverTask {
     driver: Driver,
-    quorum: Arc<Quorum>,
+    quorum: Arc<RaftNode>,
     clock: Arc<dyn Clock>,
-    published: Arc<Published>,
+    published: Arc<PublishedMetadata>,
     history: History,
     active: watch::Sender<Option<Term>>,
     quarantine: Arc<Mutex<Option<String>>>,
     metrics: Arc<ControllerMetrics>,
-    doubted: Arc<Mutex<Vec<BrokerId>>>,
-    answers: HashMap<CommandId, oneshot::Sender<Answer>>,
+    suspected_brokers: Arc<Mutex<Vec<BrokerId>>>,
+    reply_senders: HashMap<CommandId, oneshot::Sender<CommandResult>>,
     next_command: u64,
-    outcomes: Outcomes,
+    proposals: ProposalFutures,
     /// The newest term in which this node saw a leader.
-    seen: Option<Term>,
+    last_leader_term: Option<Term>,
     /// The term that the driver was told it leads.
-    led: Option<Term>,
+    leader_term: Option<Term>,
     /// The newest acknowledgement that the driver was told of.
-    acknowledged: Option<Moment>,
+    last_acknowledged: Option<Moment>,
 }
 
 /// Where the driver's task puts what others look at.
-pub struct Outlets {
+pub struct DriverOutputs {
     /// The committed state.
-    pub published: Arc<Published>,
+    pub published: Arc<PublishedMetadata>,
     /// Its past.
     pub history: History,
     /// The term in which this node is active.
@@ -72,28 +72,33 @@ pub struct Outlets {
     /// What is counted.
     pub metrics: Arc<ControllerMetrics>,
     /// Brokers against which something speaks.
-    pub doubted: Arc<Mutex<Vec<BrokerId>>>,
+    pub suspected_brokers: Arc<Mutex<Vec<BrokerId>>>,
 }
 
-impl Shell {
+impl DriverTask {
     /// A task for `driver`, whose image is the published one.
-    pub fn new(driver: Driver, quorum: Arc<Quorum>, clock: Arc<dyn Clock>, outlets: Outlets) -> Shell {
-        Shell {
+    pub fn new(
+        driver: Driver,
+        quorum: Arc<RaftNode>,
+        clock: Arc<dyn Clock>,
+        outputs: DriverOutputs,
+    ) -> DriverTask {
+        DriverTask {
             driver,
             quorum,
             clock,
-            published: outlets.published,
-            history: outlets.history,
-            active: outlets.active,
-            quarantine: outlets.quarantine,
-            metrics: outlets.metrics,
-            doubted: outlets.doubted,
-            answers: HashMap::new(),
+            published: outputs.published,
+            history: outputs.history,
+            active: outputs.active,
+            quarantine: outputs.quarantine,
+            metrics: outputs.metrics,
+            suspected_brokers: outputs.suspected_brokers,
+            reply_senders: HashMap::new(),
             next_command: 0,
-            outcomes: FuturesUnordered::new(),
-            seen: None,
-            led: None,
-            acknowledged: None,
+            proposals: FuturesUnordered::new(),
+            last_leader_term: None,
+            leader_term: None,
+            last_acknowledged: None,
         }
     }
 
@@ -101,9 +106,9 @@ impl Shell {
     pub async fn run(
         mut self,
         mut committed: mpsc::UnboundedReceiver<Committed>,
-        mut inputs: mpsc::Receiver<Input>,
+        mut inputs: mpsc::Receiver<DriverInput>,
     ) {
-        let mut changes = self.quorum.changes();
+        let mut changes = self.quorum.watch_status();
         let mut ticks = tokio::time::interval(Duration::from_millis(TICK_INTERVAL_MS));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -113,18 +118,18 @@ impl Shell {
                     // A tick is due after everything that was waiting, or a stall would fence brokers whose
                     // heartbeats lie in the queue.
                     self.drain(&mut committed, &mut inputs).await;
-                    self.look_at_quorum().await;
+                    self.poll_quorum_status().await;
                     self.step(Event::Tick).await;
-                    *self.doubted.lock() = self.driver.suspected_brokers(self.clock.now());
+                    *self.suspected_brokers.lock() = self.driver.suspected_brokers(self.clock.now());
                 }
                 next = committed.recv() => match next {
-                    Some(next) => self.committed(next).await,
+                    Some(next) => self.on_committed(next).await,
                     None => return,
                 },
-                Some(refused) = self.outcomes.next() => self.refused(refused).await,
-                () = changes.next() => self.look_at_quorum().await,
+                Some(refused) = self.proposals.next() => self.on_proposal_rejected(refused).await,
+                () = changes.changed() => self.poll_quorum_status().await,
                 next = inputs.recv() => match next {
-                    Some(input) => self.input(input).await,
+                    Some(input) => self.on_input(input).await,
                     None => return,
                 },
             }
@@ -134,21 +139,21 @@ impl Shell {
     async fn drain(
         &mut self,
         committed: &mut mpsc::UnboundedReceiver<Committed>,
-        inputs: &mut mpsc::Receiver<Input>,
+        inputs: &mut mpsc::Receiver<DriverInput>,
     ) {
         for _ in 0..committed.len() {
             if let Ok(next) = committed.try_recv() {
-                self.committed(next).await;
+                self.on_committed(next).await;
             }
         }
         for _ in 0..inputs.len() {
             if let Ok(input) = inputs.try_recv() {
-                self.input(input).await;
+                self.on_input(input).await;
             }
         }
     }
 
-    async fn committed(&mut self, committed: Committed) {
+    async fn on_committed(&mut self, committed: Committed) {
         match committed {
             Committed::Entry {
                 position,
@@ -163,7 +168,7 @@ impl Shell {
                 })
                 .await;
             }
-            Committed::Replaced { position, dump } => match image_of(dump) {
+            Committed::SnapshotInstalled { position, snapshot } => match image_from_snapshot(snapshot) {
                 Ok(image) => {
                     self.step(Event::SnapshotInstalled {
                         position: LogPosition(position),
@@ -171,38 +176,38 @@ impl Shell {
                     })
                     .await;
                     self.published.replace(Arc::new(image));
-                    self.history.stands_at(self.published.image());
+                    self.history.checkpoint(self.published.image());
                 }
-                Err(why) => self.quarantined(&why),
+                Err(reason) => self.enter_quarantine(&reason),
             },
-            Committed::Capture(asked) => {
+            Committed::CaptureSnapshot(reply_tx) => {
                 let image = self.published.image();
-                self.history.stands_at(image.clone());
+                self.history.checkpoint(image.clone());
                 // Whoever asked may have been cancelled.
-                let _ = asked.send(Box::new(move || dump_of(&image)));
+                let _ = reply_tx.send(Box::new(move || snapshot_from_image(&image)));
             }
         }
     }
 
-    async fn input(&mut self, input: Input) {
+    async fn on_input(&mut self, input: DriverInput) {
         match input {
-            Input::Command {
+            DriverInput::Command {
                 arrived,
                 stream,
-                asking,
+                origin,
                 command,
-                answer,
+                reply_tx: response,
             } => {
                 let waited = self.clock.now().since(arrived);
                 self.metrics.queue_time.record(waited);
                 self.metrics.commands.inc();
-                let Asking {
+                let CommandOrigin {
                     provenance,
                     requester,
-                } = *asking;
+                } = *origin;
                 let id = CommandId(self.next_command);
                 self.next_command += 1;
-                self.answers.insert(id, answer);
+                self.reply_senders.insert(id, response);
                 self.step(Event::Command {
                     id,
                     arrived,
@@ -213,46 +218,46 @@ impl Shell {
                 })
                 .await;
             }
-            Input::StreamClosed { stream, end } => self.step(Event::StreamClosed { stream, end }).await,
+            DriverInput::StreamClosed { stream, end } => self.step(Event::StreamClosed { stream, end }).await,
         }
     }
 
-    async fn refused(&mut self, refused: Option<Refused>) {
+    async fn on_proposal_rejected(&mut self, refused: Option<RejectedProposal>) {
         if let Some((term, base_offset)) = refused {
             self.step(Event::ProposalRejected { term, base_offset }).await;
         }
     }
 
     /// Tells the driver about a lead that was won or lost, and about acknowledgements of the quorum.
-    async fn look_at_quorum(&mut self) {
-        self.quorum.note_progress();
-        let standing = self.quorum.standing();
-        let leads = standing.leads();
-        if standing.leader.is_some() && self.seen < Some(standing.term) {
-            self.seen = Some(standing.term);
-            self.metrics.new_active.inc();
+    async fn poll_quorum_status(&mut self) {
+        self.quorum.update_progress();
+        let status = self.quorum.status();
+        let leader_term = status.leader_term();
+        if status.leader.is_some() && self.last_leader_term < Some(status.term) {
+            self.last_leader_term = Some(status.term);
+            self.metrics.new_active_controllers.inc();
         }
-        if self.led.is_some() && self.led != leads {
-            self.led = None;
-            self.acknowledged = None;
+        if self.leader_term.is_some() && self.leader_term != leader_term {
+            self.leader_term = None;
+            self.last_acknowledged = None;
             tracing::info!("lead lost");
             self.step(Event::LeadershipLost).await;
         }
-        let Some(term) = leads else {
+        let Some(term) = leader_term else {
             return;
         };
-        if self.led.is_none() {
-            self.led = Some(term);
+        if self.leader_term.is_none() {
+            self.leader_term = Some(term);
             tracing::info!(%term, "lead won");
-            let log_end = LogPosition(standing.log_end);
+            let log_end = LogPosition(status.log_end);
             self.step(Event::BecameLeader { term, log_end }).await;
         }
-        let Some(ago) = standing.acknowledged_ago else {
+        let Some(ago) = status.acknowledged_ago else {
             return;
         };
         let at = Moment::from_start(self.clock.now().since_start().saturating_sub(ago));
-        if self.acknowledged < Some(at) {
-            self.acknowledged = Some(at);
+        if self.last_acknowledged < Some(at) {
+            self.last_acknowledged = Some(at);
             self.step(Event::QuorumAcknowledged { term, at }).await;
         }
     }
@@ -263,14 +268,14 @@ impl Shell {
             wall_time_ms: self.clock.wall().0,
         };
         let effects = self.driver.step(now, event);
-        let took = self.clock.now().since(now.at);
-        self.metrics.processing_time.record(took);
+        let elapsed = self.clock.now().since(now.at);
+        self.metrics.processing_time.record(elapsed);
         for effect in effects {
-            self.carry_out(effect).await;
+            self.apply_effect(effect).await;
         }
     }
 
-    async fn carry_out(&mut self, effect: Effect) {
+    async fn apply_effect(&mut self, effect: Effect) {
         match effect {
             Effect::Propose {
                 term,
@@ -282,9 +287,9 @@ impl Shell {
                 result,
                 visible_at,
             } => {
-                if let Some(answer) = self.answers.remove(&id) {
+                if let Some(response) = self.reply_senders.remove(&id) {
                     // Whoever asked may have gone.
-                    let _ = answer.send(Answer { result, visible_at });
+                    let _ = response.send(CommandResult { result, visible_at });
                 }
             }
             Effect::Publish(publication) => self.publish(publication),
@@ -296,37 +301,40 @@ impl Shell {
                 tracing::info!(%term, "not active any more");
                 self.active.send_replace(None);
             }
-            Effect::BrokerFenced(lapse) => {
-                self.metrics.gave_up(lapse.cause);
-                let (silent_ms, cause, evidence) =
-                    (lapse.unresponsive_for.as_millis(), lapse.cause, lapse.evidence());
-                tracing::info!(broker = %lapse.broker, epoch = %lapse.epoch, silent_ms, ?cause, evidence, "broker given up");
+            Effect::BrokerFenced(expired) => {
+                self.metrics.record_fencing(expired.cause);
+                let (silent_ms, cause, evidence) = (
+                    expired.unresponsive_for.as_millis(),
+                    expired.cause,
+                    expired.evidence(),
+                );
+                tracing::info!(broker = %expired.broker, epoch = %expired.epoch, silent_ms, ?cause, evidence, "broker given up");
             }
-            Effect::UncleanElectionCommitted(survey) => {
+            Effect::UncleanElectionCommitted(election) => {
                 self.metrics
-                    .given_up
-                    .inc_by(survey.records_lost().unwrap_or(0).unsigned_abs());
-                let (partition, leader) = (&survey.name, survey.chosen.map(|id| id.0));
-                tracing::warn!(%partition, leader, "unclean leader election: {survey}");
+                    .unclean_records_lost
+                    .inc_by(election.records_lost().unwrap_or(0).unsigned_abs());
+                let (partition, leader) = (&election.name, election.chosen.map(|id| id.0));
+                tracing::warn!(%partition, leader, "unclean leader election: {election}");
             }
             Effect::DecisionFailed { command, message } => {
                 self.metrics.errors.inc();
                 tracing::error!(?command, message, "a decision failed, its command was refused");
             }
-            Effect::Quarantined(quarantine) => self.quarantined(&describe(&quarantine)),
+            Effect::Quarantined(quarantine) => self.enter_quarantine(&describe(&quarantine)),
         }
     }
 
     async fn propose(&mut self, term: Term, base_offset: MetadataOffset, batch: Bytes) {
-        let (clock, metrics, began) = (self.clock.clone(), self.metrics.clone(), self.clock.now());
-        let outcome: Outcome = self.quorum.propose(term, batch).await;
-        self.outcomes.push(Box::pin(async move {
+        let (clock, metrics, start) = (self.clock.clone(), self.metrics.clone(), self.clock.now());
+        let outcome: ProposalFuture = self.quorum.propose(term, batch).await;
+        self.proposals.push(Box::pin(async move {
             match outcome.await {
                 Ok(()) => {
                     let now = clock.now();
                     metrics
                         .commit_ms
-                        .note(now, now.since(began).as_secs_f64() * 1_000.0);
+                        .record(now, now.since(start).as_secs_f64() * 1_000.0);
                     None
                 }
                 Err(refused) => {
@@ -339,53 +347,53 @@ impl Shell {
 
     fn publish(&mut self, publication: Publication) {
         self.published
-            .mark(publication.position.0, publication.image.next_offset);
-        self.metrics.progressed();
+            .record_position(publication.position.0, publication.image.next_offset);
+        self.metrics.record_progress();
         let Some(published) = publication.batch else {
             return;
         };
         match published.outcome {
             ReplayOutcome::Applied => {
-                let records = match self.led {
+                let records = match self.leader_term {
                     Some(_) => &self.metrics.appended,
                     None => &self.metrics.fetched,
                 };
-                records.note(self.clock.now(), published.batch.records.len() as f64);
+                records.record(self.clock.now(), published.batch.records.len() as f64);
                 if self.active.borrow().is_some() {
-                    self.metrics.applied(&published.delta);
-                    announce::changes(&self.published.image(), &published.delta);
+                    self.metrics.record_delta(&published.delta);
+                    announce::log_delta(&self.published.image(), &published.delta);
                 }
                 let (before, after) = (self.published.image(), &publication.image);
                 if is_downgrade(&before, after) {
                     // An older release may come back now, and could not replay what the higher level wrote.
-                    self.quorum.forget_upto(publication.position.0);
+                    self.quorum.purge_upto(publication.position.0);
                 }
-                let says = published
+                let has_changes = published
                     .batch
                     .records
                     .iter()
                     .any(|record| *record != Record::NoOp);
-                self.history.applied(
+                self.history.append(
                     before,
-                    says.then(|| published.bytes.clone()),
+                    has_changes.then(|| published.bytes.clone()),
                     after.snapshot_header(),
                 );
                 self.published
                     .push(&published.batch, published.bytes, publication.image);
             }
-            ReplayOutcome::Skipped(why) => {
-                tracing::debug!(?why, base_offset = %published.batch.base_offset, "batch skipped");
+            ReplayOutcome::Skipped(reason) => {
+                tracing::debug!(why = ?reason, base_offset = %published.batch.base_offset, "batch skipped");
             }
         }
     }
 
-    fn quarantined(&self, why: &str) {
+    fn enter_quarantine(&self, reason: &str) {
         self.metrics.errors.inc();
         tracing::error!(
-            why,
+            why = reason,
             "the metadata log cannot be replayed further, only reads are served"
         );
-        *self.quarantine.lock() = Some(why.to_owned());
+        *self.quarantine.lock() = Some(reason.to_owned());
     }
 }
 
@@ -397,26 +405,30 @@ fn describe(quarantine: &Quarantine) -> String {
 ///
 /// # Errors
 /// What of it cannot be read or replayed, for people.
-pub fn image_of(dump: Dump) -> Result<Image, String> {
-    let records: Result<Vec<_>, _> = dump.records.iter().map(|bytes| Record::decode(bytes)).collect();
+pub fn image_from_snapshot(snapshot: SnapshotContents) -> Result<Image, String> {
+    let records: Result<Vec<_>, _> = snapshot
+        .records
+        .iter()
+        .map(|bytes| Record::decode(bytes))
+        .collect();
     let records = records.map_err(|error| error.to_string())?;
     let header = SnapshotHeader {
-        next_offset: MetadataOffset(dump.next_offset),
-        last_term: Term(dump.last_term),
+        next_offset: MetadataOffset(snapshot.next_offset),
+        last_term: Term(snapshot.last_term),
     };
     Image::from_snapshot(header, records).map_err(|error| error.to_string())
 }
 
 /// The dump of an image.
 #[must_use]
-pub fn dump_of(image: &Image) -> Dump {
+pub fn snapshot_from_image(image: &Image) -> SnapshotContents {
     let next_offset = image.next_offset.0;
     #[cfg(feature = "mutants")]
     let next_offset = match crate::mutants::snapshot_without_next_offset() {
         true => 0,
         false => next_offset,
     };
-    Dump {
+    SnapshotContents {
         next_offset,
         last_term: image.last_term.0,
         records: snapshot_records(image).map(|record| record.encode()).collect(),

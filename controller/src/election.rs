@@ -5,18 +5,18 @@ use metadata::record::LeaderRecovery;
 
 /// Whom a partition got for its leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Election {
+pub enum LeaderSource {
     /// One of the ISR.
-    InSync,
+    Isr,
     /// One that was known to hold all that is committed.
-    Eligible,
+    Elr,
     /// Any other.
     Unclean,
 }
 
-impl Election {
+impl LeaderSource {
     /// The one in a change, if there is one.
-    pub fn of(PartitionDelta { before, after }: &PartitionDelta) -> Option<Election> {
+    pub fn from_delta(PartitionDelta { before, after }: &PartitionDelta) -> Option<LeaderSource> {
         let before = before.as_ref()?;
         let leader = after
             .leader
@@ -25,11 +25,11 @@ impl Election {
         let has_joined = before.is_reassigning() && after.recovery == LeaderRecovery::Recovered;
         Some(
             if before.isr.contains(&leader) || (has_joined && !before.isr.is_empty()) {
-                Election::InSync
+                LeaderSource::Isr
             } else if before.elr.contains(&leader) {
-                Election::Eligible
+                LeaderSource::Elr
             } else {
-                Election::Unclean
+                LeaderSource::Unclean
             },
         )
     }

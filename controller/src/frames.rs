@@ -15,34 +15,38 @@ const CHUNK_BYTES: usize = 256 * 1024;
 
 /// Adds frames to a file.
 #[derive(Debug)]
-pub struct Writer {
+pub struct FrameWriter {
     file: Arc<dyn File>,
-    at: u64,
-    open: BytesMut,
+    offset: u64,
+    buffer: BytesMut,
 }
 
-impl Writer {
+impl FrameWriter {
     /// Begins a file anew.
-    pub fn begin(file: Arc<dyn File>, magic: &[u8]) -> io::Result<Writer> {
-        let mut writer = Writer::resume(file, 0)?;
-        writer.open.put_slice(magic);
+    pub fn create(file: Arc<dyn File>, magic: &[u8]) -> io::Result<FrameWriter> {
+        let mut writer = FrameWriter::resume(file, 0)?;
+        writer.buffer.put_slice(magic);
         Ok(writer)
     }
 
     /// Goes on at a place; what stood behind it is gone.
-    pub fn resume(file: Arc<dyn File>, at: u64) -> io::Result<Writer> {
+    pub fn resume(file: Arc<dyn File>, at: u64) -> io::Result<FrameWriter> {
         file.set_len(at)?;
-        let open = BytesMut::new();
-        Ok(Writer { file, at, open })
+        let buffer = BytesMut::new();
+        Ok(FrameWriter {
+            file,
+            offset: at,
+            buffer,
+        })
     }
 
     /// One more frame.
-    pub fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub fn write_frame(&mut self, bytes: &[u8]) -> io::Result<()> {
         let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
-        self.open.put_u32(length);
-        self.open.put_u32(crc32c::crc32c(bytes));
-        self.open.put_slice(bytes);
-        if CHUNK_BYTES <= self.open.len() {
+        self.buffer.put_u32(length);
+        self.buffer.put_u32(crc32c::crc32c(bytes));
+        self.buffer.put_slice(bytes);
+        if CHUNK_BYTES <= self.buffer.len() {
             self.flush()?;
         }
         Ok(())
@@ -50,9 +54,9 @@ impl Writer {
 
     /// Hands what was put to the kernel.
     pub fn flush(&mut self) -> io::Result<()> {
-        let bytes = self.open.split();
-        self.file.write_at(&bytes, self.at)?;
-        self.at += bytes.len() as u64;
+        let bytes = self.buffer.split();
+        self.file.write_at(&bytes, self.offset)?;
+        self.offset += bytes.len() as u64;
         Ok(())
     }
 
@@ -64,52 +68,52 @@ impl Writer {
 
     /// How much the kernel has.
     pub fn size_bytes(&self) -> u64 {
-        self.at
+        self.offset
     }
 }
 
 /// Reads the frames that a file had when it was opened. What is not as it was written is `InvalidData`.
 #[derive(Debug)]
-pub struct Reader {
+pub struct FrameReader {
     file: Arc<dyn File>,
-    at: u64,
+    offset: u64,
     end: u64,
-    held: BytesMut,
+    buffer: BytesMut,
 }
 
-impl Reader {
+impl FrameReader {
     /// Behind the first bytes, which must be these.
-    pub fn open(file: Arc<dyn File>, magic: &[u8]) -> io::Result<Reader> {
-        let (end, held) = (file.len()?, BytesMut::new());
-        let mut reader = Reader {
+    pub fn open(file: Arc<dyn File>, magic: &[u8]) -> io::Result<FrameReader> {
+        let (end, buffered) = (file.len()?, BytesMut::new());
+        let mut reader = FrameReader {
             file,
-            at: 0,
+            offset: 0,
             end,
-            held,
+            buffer: buffered,
         };
-        match reader.take(magic.len())? == magic {
+        match reader.read_exact(magic.len())? == magic {
             true => Ok(reader),
-            false => Err(damaged("a file of another kind, or of a newer release")),
+            false => Err(corrupt_data("a file of another kind, or of a newer release")),
         }
     }
 
     /// The next frame.
-    pub fn frame(&mut self) -> io::Result<Bytes> {
-        let mut header = self.take(HEADER_BYTES)?;
+    pub fn read_frame(&mut self) -> io::Result<Bytes> {
+        let mut header = self.read_exact(HEADER_BYTES)?;
         let (length, checksum) = (header.get_u32() as usize, header.get_u32());
         if FRAME_BYTES_MAX < length {
-            return Err(damaged("a record is larger than any record"));
+            return Err(corrupt_data("a record is larger than any record"));
         }
-        let bytes = self.take(length)?;
+        let bytes = self.read_exact(length)?;
         match crc32c::crc32c(&bytes) == checksum {
             true => Ok(bytes),
-            false => Err(damaged("a record does not fit its checksum")),
+            false => Err(corrupt_data("a record does not fit its checksum")),
         }
     }
 
     /// Where the next frame begins.
     pub fn position(&self) -> u64 {
-        self.at - self.held.len() as u64
+        self.offset - self.buffer.len() as u64
     }
 
     /// Whether nothing follows.
@@ -117,22 +121,23 @@ impl Reader {
         self.position() == self.end
     }
 
-    fn take(&mut self, count: usize) -> io::Result<Bytes> {
-        let held = self.held.len();
-        if held < count {
-            let left = usize::try_from(self.end - self.at).unwrap_or(usize::MAX);
-            let more = (count - held).max(CHUNK_BYTES).min(left);
-            if held + more < count {
-                return Err(damaged("a file that is cut short"));
+    fn read_exact(&mut self, count: usize) -> io::Result<Bytes> {
+        let buffered = self.buffer.len();
+        if buffered < count {
+            let left = usize::try_from(self.end - self.offset).unwrap_or(usize::MAX);
+            let more = (count - buffered).max(CHUNK_BYTES).min(left);
+            if buffered + more < count {
+                return Err(corrupt_data("a file that is cut short"));
             }
-            self.held.resize(held + more, 0);
-            self.file.read_exact_at(&mut self.held[held..], self.at)?;
-            self.at += more as u64;
+            self.buffer.resize(buffered + more, 0);
+            self.file
+                .read_exact_at(&mut self.buffer[buffered..], self.offset)?;
+            self.offset += more as u64;
         }
-        Ok(self.held.split_to(count).freeze())
+        Ok(self.buffer.split_to(count).freeze())
     }
 }
 
-fn damaged(what: &str) -> io::Error {
+fn corrupt_data(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what)
 }

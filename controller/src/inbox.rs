@@ -14,14 +14,14 @@ use ids::{MetadataOffset, Moment, Term};
 use metadata::batch::Provenance;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::space::Space;
+use crate::space::DiskSpace;
 
 /// Commands that may wait. A broker has few at a time; beyond this the callers wait at the door.
-const WAITING_MAX: usize = 4_096;
+const QUEUE_CAPACITY: usize = 4_096;
 
 /// Who asks.
 #[derive(Clone, Debug, Default)]
-pub struct Asking {
+pub struct CommandOrigin {
     /// What stands beside the command in the log.
     pub provenance: Provenance,
     /// Whose rights count; `None` where a node asks for itself.
@@ -30,7 +30,7 @@ pub struct Asking {
 
 /// What came of a command.
 #[derive(Debug)]
-pub struct Answer {
+pub struct CommandResult {
     /// The reply, or why not.
     pub result: Result<Reply, Refusal>,
     /// An image whose `next_offset` is at least this shows the result.
@@ -38,7 +38,7 @@ pub struct Answer {
 }
 
 /// Something for the driver.
-pub enum Input {
+pub enum DriverInput {
     /// A command.
     Command {
         /// When it reached this process.
@@ -46,11 +46,11 @@ pub enum Input {
         /// The session stream it came on.
         stream: Option<StreamId>,
         /// Who asks.
-        asking: Box<Asking>,
+        origin: Box<CommandOrigin>,
         /// What is asked.
         command: Box<Command>,
         /// Where the answer goes.
-        answer: oneshot::Sender<Answer>,
+        reply_tx: oneshot::Sender<CommandResult>,
     },
     /// A session stream ended.
     StreamClosed {
@@ -63,47 +63,47 @@ pub enum Input {
 
 /// Hands things to the driver.
 #[derive(Clone)]
-pub struct Inbox {
-    inputs: mpsc::Sender<Input>,
+pub struct CommandQueue {
+    inputs: mpsc::Sender<DriverInput>,
     clock: Arc<dyn Clock>,
     streams: Arc<AtomicU64>,
     active: watch::Receiver<Option<Term>>,
     open: watch::Sender<bool>,
-    space: watch::Receiver<Space>,
+    space: watch::Receiver<DiskSpace>,
 }
 
 /// An answer on its way.
-pub struct Pending(Way);
+pub struct PendingResult(PendingState);
 
-enum Way {
-    Driver(oneshot::Receiver<Answer>),
-    Refused(Refusal),
+enum PendingState {
+    Driver(oneshot::Receiver<CommandResult>),
+    Rejected(Refusal),
 }
 
-impl Pending {
+impl PendingResult {
     /// Waits for it. A driver that is not there, or ends meanwhile, is not active.
-    pub async fn answer(self) -> Answer {
-        let refused = |refusal| Answer {
+    pub async fn wait(self) -> CommandResult {
+        let refused = |refusal| CommandResult {
             result: Err(refusal),
             visible_at: MetadataOffset(0),
         };
         match self.0 {
-            Way::Driver(receiver) => receiver.await.unwrap_or_else(|_| refused(Refusal::NotActive)),
-            Way::Refused(refusal) => refused(refusal),
+            PendingState::Driver(receiver) => receiver.await.unwrap_or_else(|_| refused(Refusal::NotActive)),
+            PendingState::Rejected(refusal) => refused(refusal),
         }
     }
 }
 
-impl Inbox {
+impl CommandQueue {
     /// An inbox, and the end that the driver reads.
     #[must_use]
     pub fn new(
         clock: Arc<dyn Clock>,
         active: watch::Receiver<Option<Term>>,
-        space: watch::Receiver<Space>,
-    ) -> (Inbox, mpsc::Receiver<Input>) {
-        let (inputs, queue) = mpsc::channel(WAITING_MAX);
-        let inbox = Inbox {
+        space: watch::Receiver<DiskSpace>,
+    ) -> (CommandQueue, mpsc::Receiver<DriverInput>) {
+        let (inputs, queue) = mpsc::channel(QUEUE_CAPACITY);
+        let inbox = CommandQueue {
             inputs,
             clock,
             streams: Arc::new(AtomicU64::new(0)),
@@ -116,49 +116,49 @@ impl Inbox {
 
     /// The moment now, for stamps.
     #[must_use]
-    pub fn moment(&self) -> Moment {
+    pub fn now(&self) -> Moment {
         self.clock.now()
     }
 
     /// Queues a command that reached this process at `arrived`.
-    pub async fn hand_in(
+    pub async fn submit(
         &self,
         command: Command,
-        asking: Asking,
+        origin: CommandOrigin,
         stream: Option<StreamId>,
         arrived: Moment,
-    ) -> Pending {
+    ) -> PendingResult {
         if !*self.open.borrow() {
-            return Pending(Way::Refused(Refusal::NotActive));
+            return PendingResult(PendingState::Rejected(Refusal::NotActive));
         }
-        if self.space() != Space::Enough && grows(&command) {
-            let why = "the disk of the metadata log is almost full, so no topic and no partition is added: delete topics \
+        if self.space() != DiskSpace::Enough && grows_metadata(&command) {
+            let reason = "the disk of the metadata log is almost full, so no topic and no partition is added: delete topics \
                        or make room on the controllers' disks";
-            return Pending(Way::Refused(Refusal::Unavailable(why.into())));
+            return PendingResult(PendingState::Rejected(Refusal::Unavailable(reason.into())));
         }
-        let (answer, receiver) = oneshot::channel();
-        let input = Input::Command {
+        let (reply_tx, receiver) = oneshot::channel();
+        let input = DriverInput::Command {
             arrived,
             stream,
-            asking: Box::new(asking),
+            origin: Box::new(origin),
             command: Box::new(command),
-            answer,
+            reply_tx,
         };
         match self.inputs.send(input).await {
-            Ok(()) => Pending(Way::Driver(receiver)),
-            Err(_) => Pending(Way::Refused(Refusal::NotActive)),
+            Ok(()) => PendingResult(PendingState::Driver(receiver)),
+            Err(_) => PendingResult(PendingState::Rejected(Refusal::NotActive)),
         }
     }
 
     /// Tells that a session stream ended.
     pub async fn stream_closed(&self, stream: StreamId, end: StreamEnd) {
         // A driver that has ended keeps no sessions.
-        let _ = self.inputs.send(Input::StreamClosed { stream, end }).await;
+        let _ = self.inputs.send(DriverInput::StreamClosed { stream, end }).await;
     }
 
     /// A name for a new session stream.
     #[must_use]
-    pub fn new_stream(&self) -> StreamId {
+    pub fn next_stream_id(&self) -> StreamId {
         StreamId(self.streams.fetch_add(1, Ordering::Relaxed))
     }
 
@@ -171,7 +171,7 @@ impl Inbox {
 
     /// The room on the disk of the metadata log.
     #[must_use]
-    pub fn space(&self) -> Space {
+    pub fn space(&self) -> DiskSpace {
         *self.space.borrow()
     }
 
@@ -195,6 +195,6 @@ impl Inbox {
 
 /// Whether a command asks for more metadata, and for more records behind it. What keeps a cluster alive on a full disk, or
 /// leads out of it, must not be refused with it.
-fn grows(command: &Command) -> bool {
+fn grows_metadata(command: &Command) -> bool {
     matches!(command, Command::CreateTopics(_) | Command::CreatePartitions(_))
 }

@@ -9,12 +9,12 @@ use metadata::config::{InitialCredential, InitialSecret};
 
 /// What those users log in with.
 #[derive(Clone, Debug, Default)]
-pub struct Initial(Vec<(String, ScramMechanism, ScramCredential)>);
+pub struct InitialCredentials(Vec<(String, ScramMechanism, ScramCredential)>);
 
-impl Initial {
+impl InitialCredentials {
     /// Hashes what the configuration says. Where it names no salt, each controller draws one of its own.
     #[must_use]
-    pub fn hashed(configured: &[InitialCredential], entropy: &dyn Entropy) -> Initial {
+    pub fn from_config(configured: &[InitialCredential], entropy: &dyn Entropy) -> InitialCredentials {
         let hashed = configured.iter().map(|user| {
             let (mechanism, iterations) = (user.mechanism, user.iterations);
             let credential = match &user.secret {
@@ -37,12 +37,12 @@ impl Initial {
             };
             (user.user.clone(), mechanism, credential)
         });
-        Initial(hashed.collect())
+        InitialCredentials(hashed.collect())
     }
 
     /// That of a user. It holds as long as the metadata is not begun with it (`Access::is_bootstrapped`).
     #[must_use]
-    pub fn initial(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+    pub fn get(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         let mut all = self.0.iter();
         let found = all.find(|(name, by, _)| name == user && *by == mechanism);
         found.map(|(_, _, credential)| credential.clone())
@@ -90,8 +90,8 @@ mod tests {
         });
 
         let of = |user: InitialCredential| {
-            let initial = Initial::hashed(&[user], &OsEntropy);
-            initial.initial("alice", ScramMechanism::Sha256).unwrap()
+            let initial = InitialCredentials::from_config(&[user], &OsEntropy);
+            initial.get("alice", ScramMechanism::Sha256).unwrap()
         };
 
         assert_eq!(of(password), of(salted));
@@ -103,11 +103,11 @@ mod tests {
             password: Secret::new("secret"),
             salt: None,
         });
-        let hashed = || Initial::hashed(std::slice::from_ref(&alice), &OsEntropy);
+        let hashed = || InitialCredentials::from_config(std::slice::from_ref(&alice), &OsEntropy);
         let (one, other) = (hashed(), hashed());
 
         assert_ne!(one.all()[0].2.salt, other.all()[0].2.salt);
-        assert_eq!(one.initial("alice", ScramMechanism::Sha512), None);
-        assert_eq!(one.initial("bob", ScramMechanism::Sha256), None);
+        assert_eq!(one.get("alice", ScramMechanism::Sha512), None);
+        assert_eq!(one.get("bob", ScramMechanism::Sha256), None);
     }
 }

@@ -10,7 +10,7 @@ use ids::meta_properties::{MetaProperties, MetaPropertiesError};
 ///
 /// # Errors
 /// [`MetaPropertiesError`].
-pub fn read(
+pub fn parse(
     bytes: &[u8],
     me: ControllerId,
     configured: Option<&str>,
@@ -39,7 +39,7 @@ mod tests {
 
     const ME: ControllerId = ControllerId(3001);
 
-    fn whole() -> MetaProperties {
+    fn complete() -> MetaProperties {
         MetaProperties {
             node_id: ME.0,
             cluster_id: Some("AAAAAAAAAAAAAAAAAAAAAw".into()),
@@ -50,17 +50,17 @@ mod tests {
 
     #[test]
     fn what_was_written_is_read() {
-        let text = whole().render();
-        assert_eq!(read(text.as_bytes(), ME, None), Ok(whole()));
+        let text = complete().render();
+        assert_eq!(parse(text.as_bytes(), ME, None), Ok(complete()));
     }
 
     /// A file cut behind `node.id=300` must not be taken for that of another node.
     #[test]
     fn a_file_that_was_cut_anywhere_is_damaged_and_never_foreign() {
-        let text = whole().render();
+        let text = complete().render();
         let line_end = text.len() - 1;
         for length in 0..line_end {
-            let cut = read(&text.as_bytes()[..length], ME, Some("another"));
+            let cut = parse(&text.as_bytes()[..length], ME, Some("another"));
             assert!(
                 matches!(cut, Err(MetaPropertiesError::Damaged(_))),
                 "{length}: {cut:?}"
@@ -70,12 +70,12 @@ mod tests {
 
     #[test]
     fn a_file_with_zeros_anywhere_is_damaged() {
-        let text = whole().render();
+        let text = complete().render();
         for at in 0..text.len() {
             let mut bytes = text.clone().into_bytes();
             bytes[at..].iter_mut().take(7).for_each(|byte| *byte = 0);
             assert!(
-                matches!(read(&bytes, ME, None), Err(MetaPropertiesError::Damaged(_))),
+                matches!(parse(&bytes, ME, None), Err(MetaPropertiesError::Damaged(_))),
                 "{at}"
             );
         }
@@ -84,15 +84,15 @@ mod tests {
     #[test]
     fn a_file_of_kafka_before_directories_had_ids_is_whole() {
         let text = "#\n#Tue Mar 05 10:00:00 UTC 2024\nnode.id=3001\nversion=1\ncluster.id=ours\n";
-        let read = read(text.as_bytes(), ME, Some("ours")).unwrap();
+        let read = parse(text.as_bytes(), ME, Some("ours")).unwrap();
         assert_eq!((read.directory_id, read.cluster_id), (None, Some("ours".into())));
     }
 
     #[test]
     fn a_whole_file_of_another_node_or_cluster_is_foreign() {
-        let text = whole().render();
+        let text = complete().render();
         for (me, cluster) in [(ControllerId(3002), None), (ME, Some("theirs"))] {
-            let judged = read(text.as_bytes(), me, cluster);
+            let judged = parse(text.as_bytes(), me, cluster);
             assert!(
                 matches!(judged, Err(MetaPropertiesError::Foreign(_))),
                 "{judged:?}"

@@ -25,53 +25,53 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tonic::transport::Server;
 
-use crate::directory::{Directory, Unfit};
-use crate::driver::{Outlets, Shell, image_of};
+use crate::directory::{MetadataDir, MetadataDirError};
+use crate::driver::{DriverOutputs, DriverTask, image_from_snapshot};
 use crate::history::History;
-use crate::inbox::{Inbox, Input};
-use crate::initial::Initial;
-use crate::metrics::{ControllerMetrics, Watch, gauges};
-use crate::opening::{Found, LOG_DIR, Opening, Refused};
-use crate::protection::Protection;
-use crate::published::Published;
-use crate::quorum::{self, Committed, Dump, Quorum, Unusable};
-use crate::second_process::{SecondProcess, known_elsewhere, second_process, stay_the_only_one};
-use crate::services::{self, Desk, Entrance};
+use crate::inbox::{CommandQueue, DriverInput};
+use crate::initial::InitialCredentials;
+use crate::metrics::{ControllerHealth, ControllerMetrics, register_gauges};
+use crate::opening::{DirectoryContents, LOG_DIR, RecoveryError, StartupRecovery};
+use crate::protection::Security;
+use crate::published::PublishedMetadata;
+use crate::quorum::{self, Committed, RaftNode, SnapshotContents, StoreOpenError};
+use crate::second_process::{DuplicateController, external_address, find_duplicate, watch_for_duplicate};
+use crate::services::{self, ControllerAcceptor, ServiceContext};
 use crate::settings;
-use crate::space::{Space, keep_watch};
-use crate::users::Users;
+use crate::space::{DiskSpace, monitor};
+use crate::users::NodeCredentials;
 
 /// How long a leader that stops waits for another to take over.
-const HAND_OVER_TIME: Duration = Duration::from_millis(250);
+const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_millis(250);
 /// How long open calls may take to end once the lead is handed over.
-const FAREWELL_TIME: Duration = Duration::from_millis(50);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(50);
 /// Pause between two attempts to hand the lead to a controller that has room on its disk.
-const NO_ROOM_PAUSE: Duration = Duration::from_secs(5);
+const DISK_FULL_BACKOFF: Duration = Duration::from_secs(5);
 
 /// Why a controller does not start. The display is one line.
 #[derive(Debug)]
 pub enum StartError {
     /// Keys, certificates and logins that protect nothing.
-    Unprotected(String),
+    Security(String),
     /// A listener that may not be opened.
-    Exposed(String),
+    InsecureListener(String),
     /// A listener that cannot be opened.
     Listen(String, io::Error),
     /// Another process is this controller.
-    Taken(SecondProcess),
+    DuplicateId(DuplicateController),
     /// The listener for metrics cannot be opened.
     ListenForMetrics(String, io::Error),
     /// The metadata directory is not this node's.
-    Unfit(Unfit),
+    MetadataDir(MetadataDirError),
     /// The metadata log may not be started on.
-    Unusable(PathBuf, Refused),
+    MetadataLog(PathBuf, RecoveryError),
 }
 
 impl fmt::Display for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unprotected(why) => f.write_str(why),
-            Self::Exposed(listener) => write!(
+            Self::Security(reason) => f.write_str(reason),
+            Self::InsecureListener(listener) => write!(
                 f,
                 "listeners={listener}: other machines can reach it, and it speaks plain text: whoever connects could change the \
                  cluster. Protect it with TLS: listener.security.protocol.map=…:SSL, ssl.keystore.location, \
@@ -81,7 +81,7 @@ impl fmt::Display for StartError {
             Self::Listen(listener, fault) => {
                 write!(f, "listeners={listener}: {}", host::describe_bind_error(fault))
             }
-            Self::Taken(second) => second.fmt(f),
+            Self::DuplicateId(duplicate) => duplicate.fmt(f),
             Self::ListenForMetrics(listener, fault) => {
                 write!(
                     f,
@@ -89,23 +89,23 @@ impl fmt::Display for StartError {
                     host::describe_bind_error(fault)
                 )
             }
-            Self::Unfit(unfit) => unfit.fmt(f),
-            Self::Unusable(dir, why) => write!(f, "{}: the metadata log {why}", dir.display()),
+            Self::MetadataDir(error) => error.fmt(f),
+            Self::MetadataLog(dir, reason) => write!(f, "{}: the metadata log {reason}", dir.display()),
         }
     }
 }
 
 impl std::error::Error for StartError {}
 
-impl From<Unfit> for StartError {
-    fn from(unfit: Unfit) -> Self {
-        Self::Unfit(unfit)
+impl From<MetadataDirError> for StartError {
+    fn from(error: MetadataDirError) -> Self {
+        Self::MetadataDir(error)
     }
 }
 
 /// The machine that a controller runs on.
 #[derive(Clone)]
-pub struct Machine {
+pub struct Platform {
     /// Its disk.
     pub disk: Arc<dyn Disk>,
     /// Its clocks.
@@ -115,18 +115,18 @@ pub struct Machine {
 }
 
 /// A controller that runs.
-pub struct Node {
-    quorum: Arc<Quorum>,
-    inbox: Inbox,
+pub struct ControllerServer {
+    quorum: Arc<RaftNode>,
+    inbox: CommandQueue,
     addresses: Vec<SocketAddr>,
     stopping: watch::Sender<bool>,
     /// Tasks that this node cannot live without, once one has ended.
-    ended: mpsc::UnboundedReceiver<String>,
+    task_exits: mpsc::UnboundedReceiver<String>,
     servers: Vec<JoinHandle<()>>,
     tasks: Vec<JoinHandle<()>>,
 }
 
-impl Node {
+impl ControllerServer {
     /// Starts a controller; it serves when this returns.
     ///
     /// # Errors
@@ -134,70 +134,73 @@ impl Node {
     pub async fn start(
         settings: &ControllerSettings,
         config: Arc<NodeConfig>,
-        machine: Machine,
-    ) -> Result<Node, StartError> {
-        let watch = watch(settings, machine.clock.clone())?;
-        let initial = Initial::hashed(&settings.initial_credentials, machine.entropy.as_ref());
-        let users = Users::new(initial.clone(), settings, machine.entropy.as_ref());
-        let protection =
-            Protection::open(settings, &users, &net::fetcher()).map_err(StartError::Unprotected)?;
-        observe::register_certificates(&watch.metrics.metrics, protection.held.clone());
-        let dial = quorum::dialling(protection.dialling.clone());
+        platform: Platform,
+    ) -> Result<ControllerServer, StartError> {
+        let watch = start_monitoring(settings, platform.clock.clone())?;
+        let initial =
+            InitialCredentials::from_config(&settings.initial_credentials, platform.entropy.as_ref());
+        let credentials = NodeCredentials::new(initial.clone(), settings, platform.entropy.as_ref());
+        let security =
+            Security::open(settings, &credentials, &net::fetcher()).map_err(StartError::Security)?;
+        observe::register_certificates(&watch.metrics.metrics, security.tls_configs.clone());
+        let dial = quorum::network_dialer(security.outbound.clone());
         let listeners = bind(settings)?;
-        let elsewhere = known_elsewhere(settings, &listeners).await;
+        let elsewhere = external_address(settings, &listeners).await;
         if let Some(address) = &elsewhere
-            && let Some(second) = second_process(&dial, settings.node_id, address, None).await
+            && let Some(duplicate) = find_duplicate(&dial, settings.node_id, address, None).await
         {
-            return Err(StartError::Taken(second));
+            return Err(StartError::DuplicateId(duplicate));
         }
-        let directory = Directory::open(
-            machine.disk.clone(),
+        let directory = MetadataDir::open(
+            platform.disk.clone(),
             &settings.metadata_dir,
             settings.node_id,
             settings.cluster_id.as_deref(),
-            machine.entropy.as_ref(),
+            platform.entropy.as_ref(),
         )?;
-        let unusable = |why| StartError::Unusable(settings.metadata_dir.clone(), why);
-        let mut opening = Opening::new(settings, machine.disk.clone(), directory, dial);
-        let (opened, listeners) = match opening.look().await.map_err(unusable)? {
-            Found::Whole(opened) => (opened, listeners),
-            Found::Damaged(why) => {
+        let open_error = |reason| StartError::MetadataLog(settings.metadata_dir.clone(), reason);
+        let mut recovery = StartupRecovery::new(settings, platform.disk.clone(), directory, dial);
+        let (storage, listeners) = match recovery.inspect().await.map_err(open_error)? {
+            DirectoryContents::Intact(storage) => (storage, listeners),
+            DirectoryContents::Corrupt(reason) => {
                 tracing::warn!(
-                    why,
+                    why = reason,
                     "the metadata log is damaged: it is set aside once the other controllers lead"
                 );
-                watch.watch.waits(&why);
+                watch.health.awaiting_recovery(&reason);
                 // Whoever asks here meanwhile is refused at once.
                 drop(listeners);
-                opening.wait_for_others(&why).await.map_err(unusable)?;
-                let opened = opening.begin_anew(machine.entropy.as_ref()).map_err(unusable)?;
-                (opened, bind(settings)?)
+                recovery.wait_for_peer_quorum(&reason).await.map_err(open_error)?;
+                let storage = recovery
+                    .reinitialize(platform.entropy.as_ref())
+                    .map_err(open_error)?;
+                (storage, bind(settings)?)
             }
         };
-        let addressing = opening.into_addressing(&opened).map_err(unusable)?;
+        let peers = recovery.into_peers(&storage).map_err(open_error)?;
         let (committed, apply_stream) = mpsc::unbounded_channel();
-        let (quorum, snapshot) = Quorum::start(
-            opened,
-            addressing,
+        let (quorum, snapshot) = RaftNode::start(
+            storage,
+            peers,
             settings::timing(settings),
-            machine.entropy.clone(),
+            platform.entropy.clone(),
             committed,
         )
         .await
-        .map_err(|fault| unusable(fault.into()))?;
-        let start = starting_image(snapshot).map_err(|why| unusable(why.into()))?;
-        Ok(Parts {
+        .map_err(|fault| open_error(fault.into()))?;
+        let start = initial_image(snapshot).map_err(|reason| open_error(reason.into()))?;
+        Ok(Components {
             settings,
             config,
-            machine,
+            platform,
             quorum,
             position: start.0,
             image: start.1,
-            elsewhere,
-            watch,
-            protection,
-            initial,
-            users,
+            external_address: elsewhere,
+            monitoring: watch,
+            security,
+            initial_credentials: initial,
+            credentials,
         }
         .run(listeners, apply_stream))
     }
@@ -209,23 +212,23 @@ impl Node {
     }
 
     /// Resolves when something that this node cannot live without has died, with what is known of it.
-    pub async fn died(&mut self) -> String {
+    pub async fn wait_for_failure(&mut self) -> String {
         tokio::select! {
-            why = self.quorum.died() => why,
-            Some(why) = self.ended.recv() => why,
+            reason = self.quorum.wait_for_failure() => reason,
+            Some(reason) = self.task_exits.recv() => reason,
         }
     }
 
     /// Stops in order: takes no more commands, hands the lead over if it has it, and leaves.
     pub async fn stop(self) {
         self.inbox.close();
-        if !self.quorum.hand_over(HAND_OVER_TIME).await {
+        if !self.quorum.transfer_leadership(LEADERSHIP_TRANSFER_TIMEOUT).await {
             // Nothing is wrong when all stop together.
             tracing::info!("stopping as the leader: no other controller took over in time");
         }
         self.stopping.send_replace(true);
-        let farewell = futures::future::join_all(self.servers);
-        if tokio::time::timeout(FAREWELL_TIME, farewell).await.is_err() {
+        let drain = futures::future::join_all(self.servers);
+        if tokio::time::timeout(DRAIN_TIMEOUT, drain).await.is_err() {
             tracing::debug!("calls were cut off");
         }
         self.tasks.iter().for_each(JoinHandle::abort);
@@ -234,17 +237,21 @@ impl Node {
 }
 
 /// How this node is watched.
-struct Watching {
+struct Monitoring {
     metrics: Arc<ControllerMetrics>,
-    watch: Arc<Watch>,
+    health: Arc<ControllerHealth>,
     endpoint: Option<JoinHandle<()>>,
 }
 
 /// Serves metrics and probes before anything else is opened: a probe must not take a controller that reads its log for
 /// a dead one.
-fn watch(settings: &ControllerSettings, clock: Arc<dyn Clock>) -> Result<Watching, StartError> {
+fn start_monitoring(settings: &ControllerSettings, clock: Arc<dyn Clock>) -> Result<Monitoring, StartError> {
     let metrics = ControllerMetrics::new(clock.clone());
-    let watch = Arc::new(Watch::new(metrics.clone(), clock, settings.idle_interval));
+    let watch = Arc::new(ControllerHealth::new(
+        metrics.clone(),
+        clock,
+        settings.idle_interval,
+    ));
     metrics.metrics.register_readiness(Arc::downgrade(&watch));
     let endpoint = match &settings.metrics {
         None => None,
@@ -255,18 +262,18 @@ fn watch(settings: &ControllerSettings, clock: Arc<dyn Clock>) -> Result<Watchin
             Some(tokio::spawn(bound.serve(watch.clone())))
         }
     };
-    Ok(Watching {
+    Ok(Monitoring {
         metrics,
-        watch,
+        health: watch,
         endpoint,
     })
 }
 
-fn starting_image(snapshot: Option<(u64, Dump)>) -> Result<(LogPosition, Image), Unusable> {
+fn initial_image(snapshot: Option<(u64, SnapshotContents)>) -> Result<(LogPosition, Image), StoreOpenError> {
     match snapshot {
         None => Ok((LogPosition(0), Image::default())),
-        Some((position, dump)) => {
-            let image = image_of(dump).map_err(Unusable::Damaged)?;
+        Some((position, contents)) => {
+            let image = image_from_snapshot(contents).map_err(StoreOpenError::Corrupt)?;
             Ok((LogPosition(position), image))
         }
     }
@@ -277,19 +284,19 @@ fn bind(settings: &ControllerSettings) -> Result<Vec<Listener>, StartError> {
     let mut listeners = Vec::new();
     for ControllerListener { bind, tls, .. } in &settings.listeners {
         let host = bind.host.as_deref();
-        let shown = format!(
+        let display = format!(
             "{}://{}",
             bind.name,
             format_host_port(host.unwrap_or_default(), bind.port)
         );
-        let failed = |fault| StartError::Listen(shown.clone(), fault);
+        let failed = |fault| StartError::Listen(display.clone(), fault);
         let bound = net::bind(host, bind.port).map_err(failed)?;
-        let is_open = bound
+        let is_exposed = bound
             .addresses()
             .iter()
             .any(|address| !address.ip().to_canonical().is_loopback());
-        if is_open && tls.is_none() && !settings.trusts_network {
-            return Err(StartError::Exposed(shown));
+        if is_exposed && tls.is_none() && !settings.trusts_network {
+            return Err(StartError::InsecureListener(display));
         }
         listeners.push(bound.listen().map_err(failed)?);
     }
@@ -297,159 +304,160 @@ fn bind(settings: &ControllerSettings) -> Result<Vec<Listener>, StartError> {
 }
 
 /// Everything that was opened.
-struct Parts<'a> {
+struct Components<'a> {
     settings: &'a ControllerSettings,
     config: Arc<NodeConfig>,
-    machine: Machine,
-    quorum: Arc<Quorum>,
+    platform: Platform,
+    quorum: Arc<RaftNode>,
     position: LogPosition,
     image: Image,
     /// Where the others look for this controller, when that is none of its own listeners.
-    elsewhere: Option<String>,
-    watch: Watching,
-    protection: Protection,
+    external_address: Option<String>,
+    monitoring: Monitoring,
+    security: Security,
     /// Whom the cluster begins with.
-    initial: Initial,
+    initial_credentials: InitialCredentials,
     /// What nodes log in with.
-    users: Arc<Users>,
+    credentials: Arc<NodeCredentials>,
 }
 
-impl Parts<'_> {
-    fn run(mut self, listeners: Vec<Listener>, committed: mpsc::UnboundedReceiver<Committed>) -> Node {
+impl Components<'_> {
+    fn run(
+        mut self,
+        listeners: Vec<Listener>,
+        committed: mpsc::UnboundedReceiver<Committed>,
+    ) -> ControllerServer {
         let (active, is_active) = watch::channel(None);
-        let (telling, space) = watch::channel(Space::Enough);
-        let (inbox, inputs) = Inbox::new(self.machine.clock.clone(), is_active, space.clone());
-        let published = Arc::new(Published::new(self.image.clone()));
-        self.users.follow(&published);
+        let (sender, space) = watch::channel(DiskSpace::Enough);
+        let (inbox, inputs) = CommandQueue::new(self.platform.clock.clone(), is_active, space.clone());
+        let published = Arc::new(PublishedMetadata::new(self.image.clone()));
+        self.credentials.attach_metadata(&published);
         let history = self.history(space.clone(), published.image());
-        let desk = Arc::new(Desk {
+        let context = Arc::new(ServiceContext {
             inbox: inbox.clone(),
             published: published.clone(),
             history: history.clone(),
             quorum: self.quorum.clone(),
-            entropy: self.machine.entropy.clone(),
-            clock: self.machine.clock.clone(),
+            entropy: self.platform.entropy.clone(),
+            clock: self.platform.clock.clone(),
             quarantine: Arc::default(),
-            doubted: Arc::default(),
+            suspected_brokers: Arc::default(),
             progress_interval: settings::progress_interval(self.settings),
-            held: self.protection.held.clone(),
-            denials: self.watch.metrics.denials.clone(),
+            tls_configs: self.security.tls_configs.clone(),
+            denials: self.monitoring.metrics.denials.clone(),
             observers: Mutex::default(),
-            strangers: Mutex::default(),
+            diverged_brokers: Mutex::default(),
         });
-        gauges(&self.watch.metrics, &desk);
-        self.watch.watch.works(&desk);
-        let outlets = Outlets {
-            doubted: desk.doubted.clone(),
+        register_gauges(&self.monitoring.metrics, &context);
+        self.monitoring.health.set_running(&context);
+        let outputs = DriverOutputs {
+            suspected_brokers: context.suspected_brokers.clone(),
             published,
             history,
             active,
-            quarantine: desk.quarantine.clone(),
-            metrics: self.watch.metrics.clone(),
+            quarantine: context.quarantine.clone(),
+            metrics: self.monitoring.metrics.clone(),
         };
-        let mut tasks = self.background();
-        tasks.extend(self.watch.endpoint.take());
-        let (disk, dir) = (self.machine.disk.clone(), self.settings.metadata_dir.clone());
-        tasks.push(tokio::spawn(keep_watch(disk, dir, telling)));
-        tasks.push(tokio::spawn(lead_only_with_room(self.quorum.clone(), space)));
+        let mut tasks = self.spawn_background_tasks();
+        tasks.extend(self.monitoring.endpoint.take());
+        let (disk, dir) = (self.platform.disk.clone(), self.settings.metadata_dir.clone());
+        tasks.push(tokio::spawn(monitor(disk, dir, sender)));
+        tasks.push(tokio::spawn(resign_while_disk_full(self.quorum.clone(), space)));
         let (stopping, stop) = watch::channel(false);
-        let (quorum, entrances) = (self.quorum.clone(), self.entrances(listeners));
-        let addresses = entrances
+        let (quorum, acceptors) = (self.quorum.clone(), self.acceptors(listeners));
+        let addresses = acceptors
             .iter()
-            .flat_map(|entrance| entrance.listener.addresses().to_vec())
+            .flat_map(|acceptor| acceptor.listener.addresses().to_vec())
             .collect();
-        let (ending, ended) = mpsc::unbounded_channel();
-        tasks.extend(self.guard_its_id(&ending));
-        tasks.push(watched(
+        let (exit_tx, ended) = mpsc::unbounded_channel();
+        tasks.extend(self.spawn_duplicate_id_check(&exit_tx));
+        tasks.push(spawn_critical(
             "the driver's task",
-            ending.clone(),
-            self.drive(outlets, committed, inputs),
+            exit_tx.clone(),
+            self.run_driver(outputs, committed, inputs),
         ));
-        let servers = entrances
+        let servers = acceptors
             .into_iter()
-            .map(|entrance| {
-                watched(
+            .map(|acceptor| {
+                spawn_critical(
                     "a listener",
-                    ending.clone(),
-                    serve(entrance, desk.clone(), stop.clone()),
+                    exit_tx.clone(),
+                    serve(acceptor, context.clone(), stop.clone()),
                 )
             })
             .collect();
-        Node {
+        ControllerServer {
             quorum,
             inbox,
             addresses,
             stopping,
-            ended,
+            task_exits: ended,
             servers,
             tasks,
         }
     }
 
     /// It lies beside the log, and is set aside with it.
-    fn history(&self, space: watch::Receiver<Space>, image: Arc<Image>) -> History {
-        let Machine { disk, clock, .. } = self.machine.clone();
+    fn history(&self, space: watch::Receiver<DiskSpace>, image: Arc<Image>) -> History {
+        let Platform { disk, clock, .. } = self.platform.clone();
         let dir = self.settings.metadata_dir.join(LOG_DIR).join("history");
-        History::keep(disk, clock, dir, self.settings.history, space, image)
+        History::start(disk, clock, dir, self.settings.history, space, image)
     }
 
     /// The listeners, with who may come in there.
-    fn entrances(&self, listeners: Vec<Listener>) -> Vec<Entrance> {
-        let configured = self.settings.listeners.iter().zip(&self.protection.listeners);
-        let entrance =
+    fn acceptors(&self, listeners: Vec<Listener>) -> Vec<ControllerAcceptor> {
+        let configured = self.settings.listeners.iter().zip(&self.security.listeners);
+        let acceptor =
             |(listener, (configured, nodes)): (Listener, (&ControllerListener, &Option<NodeSecurity>))| {
-                Entrance {
+                ControllerAcceptor {
                     listener,
                     name: configured.bind.name.clone(),
-                    nodes: nodes.clone(),
-                    turned_away: self.watch.metrics.turned_away.clone(),
+                    node_security: nodes.clone(),
+                    rejected_connections: self.monitoring.metrics.rejected_connections.clone(),
                 }
             };
-        listeners.into_iter().zip(configured).map(entrance).collect()
+        listeners.into_iter().zip(configured).map(acceptor).collect()
     }
 
     /// Watches for a second process under this id, if there can be one.
-    fn guard_its_id(&self, ending: &mpsc::UnboundedSender<String>) -> Option<JoinHandle<()>> {
-        let address = self.elsewhere.clone()?;
-        let addressing = self.quorum.addressing().clone();
-        Some(tokio::spawn(stay_the_only_one(
-            addressing,
-            address,
-            ending.clone(),
-        )))
+    fn spawn_duplicate_id_check(&self, exit_tx: &mpsc::UnboundedSender<String>) -> Option<JoinHandle<()>> {
+        let address = self.external_address.clone()?;
+        let peers = self.quorum.peers().clone();
+        Some(tokio::spawn(watch_for_duplicate(peers, address, exit_tx.clone())))
     }
 
-    fn background(&self) -> Vec<JoinHandle<()>> {
-        let (founder, keeper, snapshots) = (self.quorum.clone(), self.quorum.clone(), self.quorum.clone());
-        let founding = tokio::spawn(async move {
-            if let Err(fault) = founder.found().await {
+    fn spawn_background_tasks(&self) -> Vec<JoinHandle<()>> {
+        let (bootstrapper, maintainer, snapshots) =
+            (self.quorum.clone(), self.quorum.clone(), self.quorum.clone());
+        let bootstrap = tokio::spawn(async move {
+            if let Err(fault) = bootstrapper.bootstrap().await {
                 tracing::error!(%fault, "the cluster cannot be founded");
             }
         });
         vec![
-            founding,
-            tokio::spawn(async move { keeper.keep_membership().await }),
-            tokio::spawn(async move { snapshots.keep_snapshots().await }),
-            tokio::spawn(Tls::reload_loop(self.protection.held.clone())),
+            bootstrap,
+            tokio::spawn(async move { maintainer.maintain_membership().await }),
+            tokio::spawn(async move { snapshots.run_snapshot_policy().await }),
+            tokio::spawn(Tls::reload_loop(self.security.tls_configs.clone())),
         ]
     }
 
     /// Starts the driver as soon as the cluster has its id.
-    fn drive(
+    fn run_driver(
         self,
-        outlets: Outlets,
+        outputs: DriverOutputs,
         committed: mpsc::UnboundedReceiver<Committed>,
-        inputs: mpsc::Receiver<Input>,
+        inputs: mpsc::Receiver<DriverInput>,
     ) -> impl Future<Output = ()> + Send + 'static {
         let (settings, config) = (self.settings.clone(), self.config);
         async move {
-            let cluster_id = self.quorum.addressing().known_cluster_id().await;
+            let cluster_id = self.quorum.peers().wait_for_cluster_id().await;
             let core = Settings {
-                initial_credentials: self.initial.all().to_vec(),
+                initial_credentials: self.initial_credentials.all().to_vec(),
                 ..Settings::from_config(cluster_id, &settings, config)
             };
             let driver = Driver::new(core, self.image, self.position);
-            Shell::new(driver, self.quorum, self.machine.clock, outlets)
+            DriverTask::new(driver, self.quorum, self.platform.clock, outputs)
                 .run(committed, inputs)
                 .await;
         }
@@ -458,46 +466,50 @@ impl Parts<'_> {
 
 /// Hands the lead over for as long as this node's disk has no room to propose anything: others may have it. Ends with
 /// the watch over the disk.
-async fn lead_only_with_room(quorum: Arc<Quorum>, mut space: watch::Receiver<Space>) {
-    while space.wait_for(|space| *space == Space::Exhausted).await.is_ok() {
-        if !quorum.hand_over(HAND_OVER_TIME).await {
+async fn resign_while_disk_full(quorum: Arc<RaftNode>, mut space: watch::Receiver<DiskSpace>) {
+    while space
+        .wait_for(|space| *space == DiskSpace::Exhausted)
+        .await
+        .is_ok()
+    {
+        if !quorum.transfer_leadership(LEADERSHIP_TRANSFER_TIMEOUT).await {
             tracing::warn!("nobody took the lead over in time");
         }
-        tokio::time::sleep(NO_ROOM_PAUSE).await;
+        tokio::time::sleep(DISK_FULL_BACKOFF).await;
     }
 }
 
 /// Spawns a task and tells when it has ended, be it by a panic.
-fn watched(
+fn spawn_critical(
     name: &'static str,
-    ending: mpsc::UnboundedSender<String>,
+    exit_tx: mpsc::UnboundedSender<String>,
     task: impl Future<Output = ()> + Send + 'static,
 ) -> JoinHandle<()> {
-    struct Told(&'static str, mpsc::UnboundedSender<String>);
-    impl Drop for Told {
+    struct ExitGuard(&'static str, mpsc::UnboundedSender<String>);
+    impl Drop for ExitGuard {
         fn drop(&mut self) {
             // Nobody listens any more when the node stops in order.
             let _ = self.1.send(format!("{} ended", self.0));
         }
     }
     tokio::spawn(async move {
-        let _told = Told(name, ending);
+        let _guard = ExitGuard(name, exit_tx);
         task.await;
     })
 }
 
-async fn serve(entrance: Entrance, desk: Arc<Desk>, mut stop: watch::Receiver<bool>) {
-    let incoming = services::callers(entrance, stop.clone());
+async fn serve(acceptor: ControllerAcceptor, context: Arc<ServiceContext>, mut stop: watch::Receiver<bool>) {
+    let incoming = services::accept_connections(acceptor, stop.clone());
     let stopped = async move {
         // A sender that is gone is a node that was dropped: stop as well.
         let _ = stop.wait_for(|stop| *stop).await;
     };
     let served = Server::builder()
         .http2_keepalive_interval(Some(Duration::from_secs(5)))
-        .add_service(quorum::server(desk.quorum.clone()))
-        .add_service(services::metadata(desk.clone()))
-        .add_service(services::session(desk.clone()))
-        .add_service(services::admin(desk))
+        .add_service(quorum::server(context.quorum.clone()))
+        .add_service(services::metadata(context.clone()))
+        .add_service(services::session(context.clone()))
+        .add_service(services::admin(context))
         .serve_with_incoming_shutdown(incoming, stopped)
         .await;
     if let Err(fault) = served {

@@ -9,77 +9,81 @@ use net::NodeSecurity;
 use sasl::{FetchFn, SaslServer};
 use tls::{Tls, TlsError};
 
-use crate::users::Users;
+use crate::users::NodeCredentials;
 
 /// How a controller and those who call it show each other who they are.
-pub struct Protection {
+pub struct Security {
     /// At each listener, in the order of the configuration; `None` is plain text without a login.
     pub listeners: Vec<Option<NodeSecurity>>,
     /// Where this controller dials another one.
-    pub dialling: Option<NodeSecurity>,
+    pub outbound: Option<NodeSecurity>,
     /// All that is held, each once.
-    pub held: Vec<Arc<Tls>>,
+    pub tls_configs: Vec<Arc<Tls>>,
 }
 
-impl Protection {
+impl Security {
     /// Reads everything that the settings name.
     ///
     /// # Errors
     /// What is wrong, with the key to mend.
     pub fn open(
         settings: &ControllerSettings,
-        users: &Arc<Users>,
+        users: &Arc<NodeCredentials>,
         fetch: &FetchFn,
-    ) -> Result<Protection, String> {
-        let mut opened = Opened::default();
+    ) -> Result<Security, String> {
+        let mut cache = TlsCache::default();
         let mut listeners = Vec::new();
         for listener in &settings.listeners {
-            listeners.push(opened.listener(listener, settings, users, fetch)?);
+            listeners.push(cache.listener(listener, settings, users, fetch)?);
         }
-        let dialling = match (&settings.controller_tls, &settings.controller_sasl) {
+        let outbound = match (&settings.controller_tls, &settings.controller_sasl) {
             (None, None) => None,
-            (tls, login) => {
+            (tls, sasl_config) => {
                 // Equal to that of the listener, and so read once: for those who go out it means nothing.
-                let asked = match login {
+                let client_auth = match sasl_config {
                     None => ClientAuth::Required,
                     Some(_) => ClientAuth::None,
                 };
-                let tls = opened.tls(tls.as_ref(), asked)?;
-                Some(with_login(
+                let tls = cache.tls(tls.as_ref(), client_auth)?;
+                Some(with_sasl_client(
                     NodeSecurity::new(tls, &settings.super_users),
                     settings,
                     fetch,
                 ))
             }
         };
-        Ok(Protection {
+        Ok(Security {
             listeners,
-            dialling,
-            held: opened.0.into_iter().map(|(_, tls)| tls).collect(),
+            outbound,
+            tls_configs: cache.0.into_iter().map(|(_, tls)| tls).collect(),
         })
     }
 }
 
-fn with_login(nodes: NodeSecurity, settings: &ControllerSettings, fetch: &FetchFn) -> NodeSecurity {
+fn with_sasl_client(
+    node_security: NodeSecurity,
+    settings: &ControllerSettings,
+    fetch: &FetchFn,
+) -> NodeSecurity {
     match &settings.controller_sasl {
-        Some(login) => nodes.with_sasl_client(login, fetch),
-        None => nodes,
+        Some(sasl_config) => node_security.with_sasl_client(sasl_config, fetch),
+        None => node_security,
     }
 }
 
 /// Each once, with what it was made from.
 #[derive(Default)]
-struct Opened(Vec<(TlsSettings, Arc<Tls>)>);
+struct TlsCache(Vec<(TlsSettings, Arc<Tls>)>);
 
-impl Opened {
+impl TlsCache {
     fn listener(
         &mut self,
         listener: &ControllerListener,
         settings: &ControllerSettings,
-        users: &Arc<Users>,
+        users: &Arc<NodeCredentials>,
         fetch: &FetchFn,
     ) -> Result<Option<NodeSecurity>, String> {
-        let asked = listener
+        let client_auth = listener
             .tls
             .as_ref()
             .map_or(ClientAuth::None, |tls| tls.client_auth);
@@ -88,18 +92,22 @@ impl Opened {
             let tls = self.tls(listener.tls.as_ref(), ClientAuth::Required)?;
             return Ok(tls.map(|tls| NodeSecurity::new(Some(tls), &settings.super_users)));
         };
-        let tls = self.tls(listener.tls.as_ref(), asked)?;
+        let tls = self.tls(listener.tls.as_ref(), client_auth)?;
         let server = SaslServer::open(sasl, users.clone(), fetch).map_err(|error| error.to_string())?;
-        let nodes = with_login(NodeSecurity::new(tls, &settings.super_users), settings, fetch);
-        Ok(Some(nodes.with_sasl_server(server)))
+        let node_security = with_sasl_client(NodeSecurity::new(tls, &settings.super_users), settings, fetch);
+        Ok(Some(node_security.with_sasl_server(server)))
     }
 
-    fn tls(&mut self, settings: Option<&TlsSettings>, asked: ClientAuth) -> Result<Option<Arc<Tls>>, String> {
+    fn tls(
+        &mut self,
+        settings: Option<&TlsSettings>,
+        client_auth: ClientAuth,
+    ) -> Result<Option<Arc<Tls>>, String> {
         let Some(settings) = settings else {
             return Ok(None);
         };
         let settings = TlsSettings {
-            client_auth: asked,
+            client_auth,
             ..settings.clone()
         };
         if let Some((_, tls)) = self.0.iter().find(|(known, _)| *known == settings) {

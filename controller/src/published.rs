@@ -1,7 +1,7 @@
 //! The committed state, for everybody who reads or follows it: [`controller_core::feed`] behind a lock, and a signal for
 //! those who wait for more.
 //!
-//! Must not wait, or decide what a follower is given: [`Published::news`] wakes up.
+//! Must not wait, or decide what a follower is given: [`PublishedMetadata::updates`] wakes up.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,26 +22,26 @@ const LIMITS: FeedLimits = FeedLimits {
 };
 
 /// Positions of the log whose offsets are remembered, for the status.
-const MARKS_MAX: usize = 4_096;
+const POSITIONS_MAX: usize = 4_096;
 
 /// The committed state of this node.
-pub struct Published {
+pub struct PublishedMetadata {
     /// The newest image of the feed, for those who only read.
     image: ArcSwap<Image>,
     feed: Mutex<Feed<Bytes>>,
-    news: watch::Sender<MetadataOffset>,
-    marks: Mutex<VecDeque<(u64, MetadataOffset)>>,
+    updates: watch::Sender<MetadataOffset>,
+    positions: Mutex<VecDeque<(u64, MetadataOffset)>>,
 }
 
-impl Published {
+impl PublishedMetadata {
     /// Begins with the image of the newest snapshot, or an empty one.
     #[must_use]
-    pub fn new(image: Image) -> Published {
+    pub fn new(image: Image) -> PublishedMetadata {
         let image = Arc::new(image);
-        Published {
-            news: watch::Sender::new(image.next_offset),
+        PublishedMetadata {
+            updates: watch::Sender::new(image.next_offset),
             image: ArcSwap::new(Arc::clone(&image)),
-            marks: Mutex::default(),
+            positions: Mutex::default(),
             feed: Mutex::new(Feed::new(image, LIMITS)),
         }
     }
@@ -52,8 +52,8 @@ impl Published {
     }
 
     /// Wakes up when there is more.
-    pub fn news(&self) -> watch::Receiver<MetadataOffset> {
-        self.news.subscribe()
+    pub fn updates(&self) -> watch::Receiver<MetadataOffset> {
+        self.updates.subscribe()
     }
 
     /// A batch was applied and led to `image`.
@@ -68,23 +68,23 @@ impl Published {
             let size_bytes = bytes.len();
             feed.push(bytes, size_bytes, image);
         }
-        self.news.send_replace(batch.end_offset());
+        self.updates.send_replace(batch.end_offset());
     }
 
     /// The log up to `position` adds up to `end`.
-    pub fn mark(&self, position: u64, end: MetadataOffset) {
-        let mut marks = self.marks.lock();
-        if MARKS_MAX <= marks.len() {
-            marks.pop_front();
+    pub fn record_position(&self, position: u64, end: MetadataOffset) {
+        let mut positions = self.positions.lock();
+        if POSITIONS_MAX <= positions.len() {
+            positions.pop_front();
         }
-        marks.push_back((position, end));
+        positions.push_back((position, end));
     }
 
     /// The offset that the log up to a position adds up to, as far as it was applied here lately.
-    pub fn end_at(&self, position: u64) -> Option<MetadataOffset> {
-        let marks = self.marks.lock();
-        let behind = marks.partition_point(|(marked, _)| *marked <= position);
-        behind.checked_sub(1).map(|at| marks[at].1)
+    pub fn offset_at(&self, position: u64) -> Option<MetadataOffset> {
+        let positions = self.positions.lock();
+        let behind = positions.partition_point(|(marked, _)| *marked <= position);
+        behind.checked_sub(1).map(|at| positions[at].1)
     }
 
     /// The state was replaced by a snapshot.
@@ -95,7 +95,7 @@ impl Published {
             self.image.store(Arc::clone(&image));
             feed.replace(image);
         }
-        self.news.send_replace(next_offset);
+        self.updates.send_replace(next_offset);
     }
 
     /// A stream of a follower that stands at `position`.
@@ -104,7 +104,7 @@ impl Published {
     }
 
     /// What a follower is to be sent now.
-    pub fn next(&self, subscription: &mut Subscription) -> FeedItem<Bytes> {
+    pub fn next_item(&self, subscription: &mut Subscription) -> FeedItem<Bytes> {
         subscription.next_item(&self.feed.lock())
     }
 }
@@ -115,12 +115,12 @@ mod tests {
 
     #[test]
     fn a_position_of_the_log_is_told_as_an_offset() {
-        let published = Published::new(Image::default());
-        published.mark(3, MetadataOffset(2));
-        published.mark(5, MetadataOffset(6));
+        let published = PublishedMetadata::new(Image::default());
+        published.record_position(3, MetadataOffset(2));
+        published.record_position(5, MetadataOffset(6));
 
-        assert_eq!(published.end_at(2), None);
-        assert_eq!(published.end_at(4), Some(MetadataOffset(2)));
-        assert_eq!(published.end_at(9), Some(MetadataOffset(6)));
+        assert_eq!(published.offset_at(2), None);
+        assert_eq!(published.offset_at(4), Some(MetadataOffset(2)));
+        assert_eq!(published.offset_at(9), Some(MetadataOffset(6)));
     }
 }

@@ -6,7 +6,7 @@ use host::{Clock, ExitReason, OsClock, OsDisk, OsEntropy};
 use metadata::config::{ConfigError, ControllerSettings, NodeConfig};
 use observe::Signals;
 
-use crate::node::{Machine, Node};
+use crate::node::{ControllerServer, Platform};
 
 /// Runs a controller until it is asked to stop.
 pub fn run(config: NodeConfig) -> ExitReason {
@@ -34,15 +34,15 @@ pub fn run(config: NodeConfig) -> ExitReason {
         .enable_all()
         .build();
     match runtime {
-        Ok(runtime) => runtime.block_on(until_stopped(&settings, Arc::new(config))),
+        Ok(runtime) => runtime.block_on(run_until_stopped(&settings, Arc::new(config))),
         Err(fault) => ExitReason::Failed(format!("no runtime: {fault}")),
     }
 }
 
-async fn until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig>) -> ExitReason {
+async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig>) -> ExitReason {
     let clock = Arc::new(OsClock::new());
-    let began = clock.now();
-    let machine = Machine {
+    let start = clock.now();
+    let platform = Platform {
         disk: Arc::new(OsDisk),
         clock: clock.clone(),
         entropy: Arc::new(OsEntropy),
@@ -52,7 +52,7 @@ async fn until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig>) -
         Err(error) => return ExitReason::Failed(format!("no signals: {error}")),
     };
     let started = tokio::select! {
-        started = Node::start(settings, config, machine) => started,
+        started = ControllerServer::start(settings, config, platform) => started,
         // What it did until now is as after a crash, and the next start goes on from there.
         () = signals.wait_for_stop() => return ExitReason::Stopped,
     };
@@ -60,12 +60,12 @@ async fn until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig>) -
         Ok(node) => node,
         Err(error) => return ExitReason::StartupFailed(vec![error.to_string()]),
     };
-    let start_ms = clock.now().since(began).as_millis();
+    let start_ms = clock.now().since(start).as_millis();
     tracing::info!(id = %settings.node_id, addresses = ?node.addresses(), start_ms, "ready");
     tokio::select! {
-        why = node.died() => {
-            tracing::error!(why, "cannot go on");
-            return ExitReason::Failed(why);
+        reason = node.wait_for_failure() => {
+            tracing::error!(why = reason, "cannot go on");
+            return ExitReason::Failed(reason);
         }
         () = signals.wait_for_stop() => {}
     }

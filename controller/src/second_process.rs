@@ -13,23 +13,23 @@ use metadata::config::{ControllerSettings, format_host_port};
 use net::Listener;
 use tokio::sync::mpsc;
 
-use crate::quorum::{self, Addressing, Dial};
+use crate::quorum::{self, Dialer, PeerRegistry};
 
 /// How often a controller that is not where the others look for it makes sure that nobody else is there.
 const INTERVAL: Duration = Duration::from_secs(2);
 
 /// A silent resolver must not hold up the start.
-const RESOLVED_WITHIN: Duration = Duration::from_secs(1);
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// This process is the second one with its id: another answers where everybody looks for this controller.
 #[derive(Clone, Debug)]
-pub struct SecondProcess {
+pub struct DuplicateController {
     id: ControllerId,
     address: String,
     directory: String,
 }
 
-impl fmt::Display for SecondProcess {
+impl fmt::Display for DuplicateController {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {
             id,
@@ -45,12 +45,12 @@ impl fmt::Display for SecondProcess {
 }
 
 /// Where the others look for this controller, unless that is one of its listeners: then nobody else can be there.
-pub async fn known_elsewhere(settings: &ControllerSettings, listeners: &[Listener]) -> Option<String> {
+pub async fn external_address(settings: &ControllerSettings, listeners: &[Listener]) -> Option<String> {
     let known = settings
         .voters
         .iter()
         .find(|voter| voter.id == settings.node_id)?;
-    let mut addresses = net::resolve(&known.host, known.port, RESOLVED_WITHIN)
+    let mut addresses = net::resolve(&known.host, known.port, RESOLVE_TIMEOUT)
         .await
         .ok()
         .into_iter()
@@ -60,14 +60,14 @@ pub async fn known_elsewhere(settings: &ControllerSettings, listeners: &[Listene
 }
 
 /// The process that answers as this controller, if it is another one: it has another directory than `own`.
-pub async fn second_process(
-    dial: &Dial,
+pub async fn find_duplicate(
+    dial: &Dialer,
     id: ControllerId,
     address: &str,
     own: Option<&str>,
-) -> Option<SecondProcess> {
-    let directory = quorum::who_answers(dial, id, address).await?;
-    (own != Some(directory.as_str())).then(|| SecondProcess {
+) -> Option<DuplicateController> {
+    let directory = quorum::probe_directory(dial, id, address).await?;
+    (own != Some(directory.as_str())).then(|| DuplicateController {
         id,
         address: address.to_owned(),
         directory,
@@ -75,18 +75,18 @@ pub async fn second_process(
 }
 
 /// Ends this node when another process turns up as this controller.
-pub async fn stay_the_only_one(
-    addressing: Arc<Addressing>,
+pub async fn watch_for_duplicate(
+    peers: Arc<PeerRegistry>,
     address: String,
-    ending: mpsc::UnboundedSender<String>,
+    exit_tx: mpsc::UnboundedSender<String>,
 ) {
     let mut ticks = tokio::time::interval(INTERVAL);
     loop {
         ticks.tick().await;
-        let (id, own) = (addressing.controller_id(), Some(addressing.directory()));
-        if let Some(second) = second_process(addressing.dial(), id, &address, own).await {
+        let (id, own) = (peers.controller_id(), Some(peers.directory()));
+        if let Some(duplicate) = find_duplicate(peers.dialer(), id, &address, own).await {
             // A node that stops in order listens no more.
-            let _ = ending.send(second.to_string());
+            let _ = exit_tx.send(duplicate.to_string());
             return;
         }
     }

@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use metadata::config::ControllerSettings;
 
-use crate::quorum::{ENTRIES_KEPT, Timing};
+use crate::quorum::{RETAINED_ENTRIES, RaftTiming};
 
 /// How the quorum keeps time.
 #[must_use]
-pub fn timing(settings: &ControllerSettings) -> Timing {
-    Timing {
-        election_shortest: settings.election.min,
-        election_longest: settings.election.max,
+pub fn timing(settings: &ControllerSettings) -> RaftTiming {
+    RaftTiming {
+        election_timeout_min: settings.election.min,
+        election_timeout_max: settings.election.max,
         snapshot_bytes: settings.snapshots.bytes_between,
         snapshot_age: settings.snapshots.age_max,
-        entries_kept: ENTRIES_KEPT,
+        retained_entries: RETAINED_ENTRIES,
     }
 }
 

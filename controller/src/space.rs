@@ -1,7 +1,7 @@
 //! Room on the disk of the metadata log, so that a full disk is a refusal of what would grow, and nothing else fails.
 //!
 //! Topics can be deleted, configurations changed and leaders elected on a full disk: the store has taken the room for that
-//! beforehand, and a [`Reserve`] is kept for the worst. Must not touch the disk from an async task.
+//! beforehand, and a [`DiskReserve`] is kept for the worst. Must not touch the disk from an async task.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,11 +11,11 @@ use std::time::Duration;
 use host::Disk;
 use tokio::sync::watch;
 
-use crate::quorum::reserve::Reserve;
+use crate::quorum::reserve::DiskReserve;
 
 /// Below this no command is taken that makes the metadata grow. Four times the largest batch, with the store's own
 /// waste (a segment being rewritten) on top.
-pub const SCARCE_BYTES: u64 = 64 * 1024 * 1024;
+pub const LOW_SPACE_BYTES: u64 = 64 * 1024 * 1024;
 /// Below this a controller whose reserve is gone should not lead: one batch, its place in a fresh segment of the store,
 /// and a snapshot's beginning.
 pub const EXHAUSTED_BYTES: u64 = 16 * 1024 * 1024;
@@ -23,7 +23,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// How much room there is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Space {
+pub enum DiskSpace {
     /// Nothing is held back.
     Enough,
     /// Nothing new is taken on.
@@ -32,50 +32,53 @@ pub enum Space {
     Exhausted,
 }
 
-impl Space {
+impl DiskSpace {
     /// What so many free bytes mean, with a reserve or without.
     #[must_use]
-    pub fn of(free_bytes: u64, has_reserve: bool) -> Space {
+    pub fn from_free_bytes(free_bytes: u64, has_reserve: bool) -> DiskSpace {
         if free_bytes < EXHAUSTED_BYTES && !has_reserve {
-            Space::Exhausted
-        } else if free_bytes < SCARCE_BYTES {
-            Space::Scarce
+            DiskSpace::Exhausted
+        } else if free_bytes < LOW_SPACE_BYTES {
+            DiskSpace::Scarce
         } else {
-            Space::Enough
+            DiskSpace::Enough
         }
     }
 }
 
 /// Looks once a second, for as long as it is polled, keeps the reserve, and tells of every change.
-pub async fn keep_watch(disk: Arc<dyn Disk>, dir: PathBuf, tell: watch::Sender<Space>) {
+pub async fn monitor(disk: Arc<dyn Disk>, dir: PathBuf, sender: watch::Sender<DiskSpace>) {
     let mut ticks = tokio::time::interval(INTERVAL);
     loop {
         ticks.tick().await;
         let (disk, dir) = (disk.clone(), dir.clone());
-        let looking = tokio::task::spawn_blocking(move || look(&disk, &dir));
-        let Ok(Ok((free_bytes, now))) = looking.await else {
+        let checking = tokio::task::spawn_blocking(move || check(&disk, &dir));
+        let Ok(Ok((free_bytes, now))) = checking.await else {
             continue;
         };
-        tell.send_if_modified(|held| {
-            let changed = *held != now;
-            if changed && now == Space::Enough {
+        sender.send_if_modified(|current| {
+            let changed = *current != now;
+            if changed && now == DiskSpace::Enough {
                 tracing::info!(free_bytes, "the disk of the metadata log has room again");
             } else if changed {
                 tracing::warn!(free_bytes, ?now, "the disk of the metadata log is almost full");
             }
-            *held = now;
+            *current = now;
             changed
         });
     }
 }
 
-fn look(disk: &Arc<dyn Disk>, dir: &Path) -> io::Result<(u64, Space)> {
+fn check(disk: &Arc<dyn Disk>, dir: &Path) -> io::Result<(u64, DiskSpace)> {
     let free_bytes = disk.free_bytes(dir)?;
-    let reserve = Reserve::of(disk.clone(), dir);
-    if let Err(fault) = reserve.keep(free_bytes) {
+    let reserve = DiskReserve::new(disk.clone(), dir);
+    if let Err(fault) = reserve.allocate(free_bytes) {
         tracing::debug!(%fault, "no reserve for the metadata log");
     }
-    Ok((free_bytes, Space::of(free_bytes, reserve.is_kept())))
+    Ok((
+        free_bytes,
+        DiskSpace::from_free_bytes(free_bytes, reserve.exists()),
+    ))
 }
 
 #[cfg(test)]
@@ -84,10 +87,22 @@ mod tests {
 
     #[test]
     fn the_watermarks_are_where_they_are_said_to_be() {
-        assert_eq!(Space::of(SCARCE_BYTES, false), Space::Enough);
-        assert_eq!(Space::of(SCARCE_BYTES - 1, false), Space::Scarce);
-        assert_eq!(Space::of(EXHAUSTED_BYTES, false), Space::Scarce);
-        assert_eq!(Space::of(EXHAUSTED_BYTES - 1, false), Space::Exhausted);
-        assert_eq!(Space::of(0, true), Space::Scarce);
+        assert_eq!(
+            DiskSpace::from_free_bytes(LOW_SPACE_BYTES, false),
+            DiskSpace::Enough
+        );
+        assert_eq!(
+            DiskSpace::from_free_bytes(LOW_SPACE_BYTES - 1, false),
+            DiskSpace::Scarce
+        );
+        assert_eq!(
+            DiskSpace::from_free_bytes(EXHAUSTED_BYTES, false),
+            DiskSpace::Scarce
+        );
+        assert_eq!(
+            DiskSpace::from_free_bytes(EXHAUSTED_BYTES - 1, false),
+            DiskSpace::Exhausted
+        );
+        assert_eq!(DiskSpace::from_free_bytes(0, true), DiskSpace::Scarce);
     }
 }

@@ -6,13 +6,13 @@
 use std::sync::mpsc::channel;
 
 use bytes::Bytes;
-use controller::quorum::drill::{Drill, Durable};
+use controller::quorum::drill::{CrashTestStore, PendingWrite};
 use controller::quorum::mem_backend::MemMedium;
 use host::OsDisk;
 
 /// Makes a change and loses the power when its sync begins, or when it is acknowledged without one. Returns whether it was
 /// acknowledged by then, and the store after a restart.
-fn change_and_lose_power(change: impl FnOnce(&mut Drill) -> Durable) -> (bool, Drill) {
+fn change_and_lose_power(change: impl FnOnce(&mut CrashTestStore) -> PendingWrite) -> (bool, CrashTestStore) {
     #[cfg(feature = "mutants")]
     if let Ok(mutant) = std::env::var("MILLRACE_MUTANT") {
         assert!(
@@ -23,16 +23,16 @@ fn change_and_lose_power(change: impl FnOnce(&mut Drill) -> Durable) -> (bool, D
     let dir = tempfile::tempdir().unwrap();
     let floor = dir.path().join("floor");
     let medium = MemMedium::default();
-    let mut drill = Drill::open_on(medium.open(), &OsDisk, &floor).unwrap();
+    let mut store = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &floor).unwrap();
     let (reached, at_sync) = channel();
     let (go_on, gate) = channel::<()>();
-    medium.watch_syncs(move || {
+    medium.set_sync_hook(move || {
         // The second sync, when the drill closes, finds nobody waiting.
         let _ = reached.send(());
         let _ = gate.recv();
     });
 
-    let durable = change(&mut drill);
+    let durable = change(&mut store);
     let acknowledged = loop {
         if durable.is_acknowledged() {
             break true;
@@ -45,16 +45,16 @@ fn change_and_lose_power(change: impl FnOnce(&mut Drill) -> Durable) -> (bool, D
     // What a disk would hold if the power went now.
     let survivor = medium.durable_copy();
     drop(go_on);
-    drop(drill);
+    drop(store);
 
     let fresh_floor = dir.path().join("floor of the survivor");
-    let after = Drill::open_on(survivor.open(), &OsDisk, &fresh_floor).unwrap();
+    let after = CrashTestStore::open_with_backend(survivor.open(), &OsDisk, &fresh_floor).unwrap();
     (acknowledged, after)
 }
 
 #[test]
 fn what_was_acknowledged_survives_a_power_loss() {
-    let (acknowledged, after) = change_and_lose_power(|drill| drill.append([Bytes::from_static(b"orders")]));
+    let (acknowledged, after) = change_and_lose_power(|store| store.append([Bytes::from_static(b"orders")]));
 
     assert!(
         !acknowledged || !after.entries().is_empty(),
@@ -64,7 +64,7 @@ fn what_was_acknowledged_survives_a_power_loss() {
 
 #[test]
 fn a_vote_that_was_given_survives_a_power_loss() {
-    let (acknowledged, after) = change_and_lose_power(|drill| drill.vote(7));
+    let (acknowledged, after) = change_and_lose_power(|store| store.vote(7));
 
     assert!(
         !acknowledged || after.voted_term() == Some(7),

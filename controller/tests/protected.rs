@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use controller::node::{Machine, Node};
+use controller::node::{ControllerServer, Platform};
 use host::{OsClock, OsDisk, OsEntropy};
 use metadata::config::{ControllerSettings, NodeConfig, TlsSettings};
 use metadata::principal::Principal;
@@ -20,23 +20,23 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 /// Far longer than anything takes, so that only a fault is ever cut off.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Somebody whom all trust, and the files that he signs.
-struct Authority {
+struct CertificateAuthority {
     issuer: CertifiedIssuer<'static, KeyPair>,
     dir: tempfile::TempDir,
 }
 
-impl Authority {
-    fn new() -> Authority {
+impl CertificateAuthority {
+    fn new() -> CertificateAuthority {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, "authority");
         let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("authority.pem"), issuer.pem()).unwrap();
-        Authority { issuer, dir }
+        CertificateAuthority { issuer, dir }
     }
 
     /// The key and the certificate of `CN=name`; `node` is whose it is, such as `broker:1`.
@@ -52,7 +52,7 @@ impl Authority {
         path
     }
 
-    fn lines(&self, name: &str, node: Option<&str>) -> String {
+    fn properties(&self, name: &str, node: Option<&str>) -> String {
         format!(
             "ssl.keystore.type=PEM\nssl.keystore.location={}\nssl.truststore.type=PEM\nssl.truststore.location={}\n\
              super.users=User:CN=controller;User:CN=broker\n",
@@ -66,7 +66,7 @@ impl Authority {
         let file = format!(
             "process.roles=controller\nnode.id=1\nlog.dirs=x\ncontroller.quorum.voters=1@127.0.0.1:1\n\
              controller.listener.names=C\nlisteners=C://127.0.0.1:1\nlistener.security.protocol.map=C:SSL\n{}",
-            self.lines(name, node)
+            self.properties(name, node)
         );
         let tls: TlsSettings = read(&file).0.controller_tls.unwrap();
         NodeSecurity::open(&tls, &[Principal::user("CN=controller")]).unwrap()
@@ -80,20 +80,20 @@ fn read(file: &str) -> (ControllerSettings, NodeConfig) {
 
 /// Three controllers in this process.
 struct Cluster {
-    authority: Authority,
-    nodes: Vec<Node>,
+    ca: CertificateAuthority,
+    nodes: Vec<ControllerServer>,
     ports: Vec<u16>,
 }
 
 impl Cluster {
     async fn start() -> Cluster {
-        let authority = Authority::new();
-        let held = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let ports: Vec<u16> = held
+        let ca = CertificateAuthority::new();
+        let reserved = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let ports: Vec<u16> = reserved
             .iter()
-            .map(|held| held.local_addr().unwrap().port())
+            .map(|reserved| reserved.local_addr().unwrap().port())
             .collect();
-        drop(held);
+        drop(reserved);
         let voters: Vec<String> = (101..)
             .zip(&ports)
             .map(|(id, port)| format!("{id}@127.0.0.1:{port}"))
@@ -104,47 +104,47 @@ impl Cluster {
                 "process.roles=controller\nnode.id={id}\nlog.dirs={}\ncontroller.quorum.voters={}\n\
                  controller.listener.names=CONTROLLER\nlisteners=CONTROLLER://127.0.0.1:{port}\n\
                  listener.security.protocol.map=CONTROLLER:SSL\n{}",
-                authority.dir.path().join(id.to_string()).display(),
+                ca.dir.path().join(id.to_string()).display(),
                 voters.join(","),
-                authority.lines("controller", Some(&format!("controller:{id}"))),
+                ca.properties("controller", Some(&format!("controller:{id}"))),
             );
             let (settings, config) = read(&file);
-            let machine = Machine {
+            let machine = Platform {
                 disk: Arc::new(OsDisk),
                 clock: Arc::new(OsClock::new()),
                 entropy: Arc::new(OsEntropy),
             };
-            nodes.push(Node::start(&settings, Arc::new(config), machine).await.unwrap());
+            nodes.push(
+                ControllerServer::start(&settings, Arc::new(config), machine)
+                    .await
+                    .unwrap(),
+            );
         }
-        Cluster {
-            authority,
-            nodes,
-            ports,
-        }
+        Cluster { ca, nodes, ports }
     }
 
     fn channel(&self, at: usize, nodes: Option<&NodeSecurity>) -> Channel {
-        let patience = ChannelTimeouts {
-            connect: PATIENCE,
+        let timeout = ChannelTimeouts {
+            connect: TEST_TIMEOUT,
             keep_alive: None,
         };
-        net::channel(&format!("127.0.0.1:{}", self.ports[at]), patience, nodes)
+        net::channel(&format!("127.0.0.1:{}", self.ports[at]), timeout, nodes)
     }
 
     /// The status of the active controller, as soon as there is one.
     async fn active(&self, caller: &NodeSecurity) -> (usize, v1::StatusReply) {
-        let asking = async {
+        let polling = async {
             let mut ticks = tokio::time::interval(Duration::from_millis(10));
             for at in (0..3).cycle() {
                 ticks.tick().await;
-                let asked = status(self.channel(at, Some(caller))).await;
-                if let Some(status) = asked.ok().filter(|status| status.active) {
+                let result = status(self.channel(at, Some(caller))).await;
+                if let Some(status) = result.ok().filter(|status| status.active) {
                     return (at, status);
                 }
             }
             unreachable!("it is asked for ever")
         };
-        tokio::time::timeout(PATIENCE, asking)
+        tokio::time::timeout(TEST_TIMEOUT, polling)
             .await
             .expect("a controller is active")
     }
@@ -158,20 +158,24 @@ impl Cluster {
 
 async fn status(channel: Channel) -> Result<v1::StatusReply, Status> {
     let mut client = MetadataClient::new(channel);
-    let answered = tokio::time::timeout(PATIENCE, client.status(v1::StatusRequest {})).await;
-    answered.expect("an answer").map(tonic::Response::into_inner)
+    let response = tokio::time::timeout(TEST_TIMEOUT, client.status(v1::StatusRequest {})).await;
+    response.expect("an answer").map(tonic::Response::into_inner)
 }
 
 /// What a heartbeat in the name of a broker is answered.
 async fn heartbeat(channel: Channel, broker: i32) -> v1::Refusal {
-    let says = v1::broker_says::Says::Heartbeat(v1::Heartbeat {
+    let message = v1::broker_says::Says::Heartbeat(v1::Heartbeat {
         broker,
         ..Default::default()
     });
     // A broker that has nothing more to say has gone.
-    let says = tokio_stream::iter([v1::BrokerSays { says: Some(says) }]).chain(tokio_stream::pending());
-    let mut answers = SessionClient::new(channel).open(says).await.unwrap().into_inner();
-    match answers.message().await.unwrap().unwrap().says {
+    let message = tokio_stream::iter([v1::BrokerSays { says: Some(message) }]).chain(tokio_stream::pending());
+    let mut responses = SessionClient::new(channel)
+        .open(message)
+        .await
+        .unwrap()
+        .into_inner();
+    match responses.message().await.unwrap().unwrap().says {
         Some(v1::controller_says::Says::Refused(refusal)) => refusal,
         other => panic!("no broker is registered, and yet: {other:?}"),
     }
@@ -180,7 +184,7 @@ async fn heartbeat(channel: Channel, broker: i32) -> v1::Refusal {
 #[tokio::test(flavor = "multi_thread")]
 async fn three_controllers_form_a_cluster_by_tls_and_take_everybody_for_whom_he_is() {
     let cluster = Cluster::start().await;
-    let broker = cluster.authority.caller("broker", Some("broker:1"));
+    let broker = cluster.ca.caller("broker", Some("broker:1"));
     let (active, status) = cluster.active(&broker).await;
     assert_eq!(status.voters.len(), 3);
     assert!(status.certificate_end_ms.is_some_and(|end| 0 < end), "{status:?}");
@@ -191,12 +195,12 @@ async fn three_controllers_form_a_cluster_by_tls_and_take_everybody_for_whom_he_
     assert_eq!(other.kind(), v1::RefusalKind::InvalidRegistration, "{other:?}");
     assert!(other.message.contains("is that of broker 1"), "{other:?}");
 
-    let asked = v1::ProbeRequest {
+    let result = v1::ProbeRequest {
         sender: 101,
         ..Default::default()
     };
     let mut quorum = QuorumClient::new(cluster.channel(active, Some(&broker)));
-    let refused = quorum.probe(asked).await.unwrap_err();
+    let refused = quorum.probe(result).await.unwrap_err();
     assert_eq!(refused.code(), Code::PermissionDenied, "{refused:?}");
     cluster.stop().await;
 }
@@ -204,11 +208,11 @@ async fn three_controllers_form_a_cluster_by_tls_and_take_everybody_for_whom_he_
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_of_the_same_authority_and_one_in_plain_text_are_turned_away() {
     let cluster = Cluster::start().await;
-    let client = cluster.authority.caller("shop", None);
+    let client = cluster.ca.caller("shop", None);
     status(cluster.channel(0, Some(&client))).await.unwrap_err();
     status(cluster.channel(0, None)).await.unwrap_err();
 
-    let unnamed = cluster.authority.caller("broker", None);
+    let unnamed = cluster.ca.caller("broker", None);
     cluster.active(&unnamed).await;
     cluster.stop().await;
 }

@@ -14,8 +14,8 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use controller::quorum::Unusable;
-use controller::quorum::drill::Drill;
+use controller::quorum::StoreOpenError;
+use controller::quorum::drill::CrashTestStore;
 use host::{Disk, Entropy, OsDisk, SeededEntropy};
 
 const WRITER: &str = "--write-until-killed";
@@ -41,21 +41,22 @@ fn main() -> ExitCode {
         })
     };
     let (kills, damages) = (number("STORE_KILL_ROUNDS", 12), number("STORE_DAMAGE_ROUNDS", 24));
-    let chance = SeededEntropy::new(number("STORE_SEED", 1));
+    let rng = SeededEntropy::new(number("STORE_SEED", 1));
     let mut tally = Tally::default();
     let dir = tempfile::tempdir().unwrap();
     let damages_per_kill = damages.div_ceil(kills.max(1));
     for round in 0..kills {
-        let acknowledged = kill_a_writer(dir.path(), &chance);
-        let drill = Drill::open(&disk(), dir.path());
-        let drill = drill.unwrap_or_else(|why| panic!("round {round}: a killed store does not open: {why}"));
-        check(&drill, acknowledged);
+        let acknowledged = kill_writer(dir.path(), &rng);
+        let store = CrashTestStore::open(&disk(), dir.path());
+        let store =
+            store.unwrap_or_else(|reason| panic!("round {round}: a killed store does not open: {reason}"));
+        check(&store, acknowledged);
         tally.kills += 1;
-        tally.entries = drill.next_index();
-        let (held, next) = (drill.entries().len() as u64, drill.next_index());
-        drop(drill);
+        tally.entries = store.next_index();
+        let (current, next) = (store.entries().len() as u64, store.next_index());
+        drop(store);
         for _ in 0..damages_per_kill.min(damages - tally.damages()) {
-            damage_a_copy(dir.path(), next, held, &chance, &mut tally);
+            corrupt_copy(dir.path(), next, current, &rng, &mut tally);
         }
     }
     println!("{tally}");
@@ -66,13 +67,13 @@ fn main() -> ExitCode {
 struct Tally {
     kills: u64,
     entries: u64,
-    refused: u64,
-    whole: u64,
+    rejected: u64,
+    intact: u64,
 }
 
 impl Tally {
     fn damages(&self) -> u64 {
-        self.refused + self.whole
+        self.rejected + self.intact
     }
 }
 
@@ -85,8 +86,8 @@ impl std::fmt::Display for Tally {
             self.kills,
             self.entries,
             self.damages(),
-            self.refused,
-            self.whole
+            self.rejected,
+            self.intact
         )
     }
 }
@@ -104,33 +105,33 @@ fn payload(index: u64) -> Bytes {
 
 /// Appends for ever, and says on standard output what is durable.
 fn write_until_killed(dir: &Path) -> ! {
-    let mut drill = Drill::open(&disk(), dir).unwrap();
+    let mut store = CrashTestStore::open(&disk(), dir).unwrap();
     let mut out = std::io::stdout();
-    let mut vote = drill.voted_term().unwrap_or_default();
+    let mut vote = store.voted_term().unwrap_or_default();
     loop {
-        let first = drill.next_index();
-        drill.append((first..first + BATCH).map(payload)).wait().unwrap();
+        let first = store.next_index();
+        store.append((first..first + BATCH).map(payload)).wait().unwrap();
         writeln!(out, "{}", first + BATCH - 1).unwrap();
         out.flush().unwrap();
         if first.is_multiple_of(BATCH * 8) {
             vote += 1;
-            drill.vote(vote).wait().unwrap();
+            store.vote(vote).wait().unwrap();
         }
         if first.is_multiple_of(BATCH * 32) && 2_000 < first {
-            drill.purge(first - 1_000).wait().unwrap();
+            store.purge(first - 1_000).wait().unwrap();
         }
     }
 }
 
 /// Starts a writer, kills it after a random number of batches, and returns the last index that it said is durable.
-fn kill_a_writer(dir: &Path, chance: &SeededEntropy) -> u64 {
+fn kill_writer(dir: &Path, rng: &SeededEntropy) -> u64 {
     let mut child = Command::new(std::env::current_exe().unwrap())
         .args([WRITER.as_ref(), dir.as_os_str()])
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    let batches = 1 + chance.below(200);
+    let batches = 1 + rng.below(200);
     let mut acknowledged = 0;
     for _ in 0..batches {
         acknowledged = lines
@@ -153,12 +154,12 @@ fn kill_a_writer(dir: &Path, chance: &SeededEntropy) -> u64 {
     acknowledged
 }
 
-fn check(drill: &Drill, acknowledged: u64) {
-    let entries = drill.entries();
+fn check(store: &CrashTestStore, acknowledged: u64) {
+    let entries = store.entries();
     assert!(
-        acknowledged < drill.next_index(),
+        acknowledged < store.next_index(),
         "entry {acknowledged} was acknowledged, and the log ends before {}",
-        drill.next_index()
+        store.next_index()
     );
     for pair in entries.windows(2) {
         assert_eq!(pair[0].0 + 1, pair[1].0, "a hole in the log");
@@ -169,51 +170,51 @@ fn check(drill: &Drill, acknowledged: u64) {
 }
 
 /// Damages a copy, half of the time at the tail of what was written last, and opens it.
-fn damage_a_copy(dir: &Path, next: u64, held: u64, chance: &SeededEntropy, tally: &mut Tally) {
+fn corrupt_copy(dir: &Path, next: u64, current: u64, rng: &SeededEntropy, tally: &mut Tally) {
     let copied = tempfile::tempdir().unwrap();
     let copy = copied.path();
     copy_all(dir, copy);
-    let is_tail = chance.below(2) == 0;
+    let is_tail = rng.below(2) == 0;
     let path = if is_tail {
         copy.join("raft/db")
     } else {
         let files = OsDisk.list(&copy.join("raft")).unwrap();
         let files: Vec<_> = files.iter().filter(|file| 0 < file.size_bytes).collect();
-        let at = usize::try_from(chance.below(files.len() as u64)).unwrap();
+        let at = usize::try_from(rng.below(files.len() as u64)).unwrap();
         copy.join("raft").join(&files[at].name)
     };
     let mut bytes = std::fs::read(&path).unwrap();
-    let damage = usize::try_from(1 + chance.below(DAMAGE_BYTES_MAX)).unwrap();
+    let damage = usize::try_from(1 + rng.below(DAMAGE_BYTES_MAX)).unwrap();
     // The file may end in space that was laid out and never written: the tail is what has content.
     let written = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |at| at + 1);
     let end = if is_tail {
         written
     } else {
-        usize::try_from(1 + chance.below(written as u64)).unwrap()
+        usize::try_from(1 + rng.below(written as u64)).unwrap()
     };
     let from = end.saturating_sub(damage);
-    match chance.below(3) {
+    match rng.below(3) {
         0 => bytes.truncate(from),
         1 => bytes[from..end].fill(0),
-        _ => chance.fill(&mut bytes[from..end]),
+        _ => rng.fill(&mut bytes[from..end]),
     }
     std::fs::write(&path, bytes).unwrap();
-    match quietly(|| Drill::open(&disk(), copy)) {
-        Err(Unusable::Damaged(_)) => tally.refused += 1,
+    match without_panic_output(|| CrashTestStore::open(&disk(), copy)) {
+        Err(StoreOpenError::Corrupt(_)) => tally.rejected += 1,
         Err(fault) => panic!("{} was damaged, and that is not told: {fault}", path.display()),
-        Ok(drill) => {
-            check(&drill, next - 1);
+        Ok(store) => {
+            check(&store, next - 1);
             assert!(
-                held <= drill.entries().len() as u64,
+                current <= store.entries().len() as u64,
                 "entries are gone from a store that opened"
             );
-            tally.whole += 1;
+            tally.intact += 1;
         }
     }
 }
 
 /// A damaged store may panic inside sled; the panic becomes an error, and its text is nobody's concern here.
-fn quietly<T>(open: impl FnOnce() -> T) -> T {
+fn without_panic_output<T>(open: impl FnOnce() -> T) -> T {
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
     let opened = open();

@@ -15,101 +15,105 @@ use millrace_proto::v1::Progress;
 use millrace_proto::v1::follow_event::Event;
 use tokio::sync::watch;
 
-use super::segment::{Events, Segment};
-use crate::space::{SCARCE_BYTES, Space};
+use super::segment::{HistorySegment, SegmentReader};
+use crate::space::{DiskSpace, LOW_SPACE_BYTES};
 
 /// What may be kept is kept in about so many files, so that one can go.
-const FILES: u64 = 4;
+const TARGET_FILE_COUNT: u64 = 4;
 /// After trouble with the disk nothing is tried for so long.
-const REST_MS: i64 = 60_000;
+const RETRY_BACKOFF_MS: i64 = 60_000;
 
-struct Kept {
+struct HistoryFile {
     path: PathBuf,
-    begun_ms: i64,
+    start_ms: i64,
     size_bytes: u64,
 }
 
-pub(super) struct Keeper {
+pub(super) struct HistoryWriter {
     disk: Arc<dyn Disk>,
     clock: Arc<dyn Clock>,
     dir: PathBuf,
     limits: HistorySettings,
-    space: watch::Receiver<Space>,
+    space: watch::Receiver<DiskSpace>,
     /// With when it began.
-    open: Option<(Segment, i64)>,
+    open: Option<(HistorySegment, i64)>,
     /// Where the controller stands. After a restart that is behind the end of the file for a moment.
-    at: SnapshotHeader,
-    rests_until_ms: Option<i64>,
+    position: SnapshotHeader,
+    retry_at_ms: Option<i64>,
 }
 
-impl Keeper {
+impl HistoryWriter {
     pub fn open(
         disk: Arc<dyn Disk>,
         clock: Arc<dyn Clock>,
         dir: PathBuf,
         limits: HistorySettings,
-        space: watch::Receiver<Space>,
-    ) -> Keeper {
+        space: watch::Receiver<DiskSpace>,
+    ) -> HistoryWriter {
         let at = Image::default().snapshot_header();
-        let mut keeper = Keeper {
+        let mut writer = HistoryWriter {
             disk,
             clock,
             dir,
             limits,
             space,
             open: None,
-            at,
-            rests_until_ms: None,
+            position: at,
+            retry_at_ms: None,
         };
-        let newest = keeper.kept().unwrap_or_default().pop();
-        keeper.open =
-            newest.and_then(|it| Some((Segment::resume(keeper.disk.as_ref(), &it.path)?, it.begun_ms)));
-        keeper
+        let newest = writer.list_files().unwrap_or_default().pop();
+        writer.open = newest.and_then(|it| {
+            Some((
+                HistorySegment::resume(writer.disk.as_ref(), &it.path)?,
+                it.start_ms,
+            ))
+        });
+        writer
     }
 
-    pub fn applied(&mut self, before: &Image, batch: Option<Bytes>, after: SnapshotHeader) {
-        self.at = after;
-        self.attempt(|keeper| {
-            let is_due = batch.is_some() && keeper.is_full();
-            let segment = keeper.reaching(before, is_due)?;
+    pub fn append(&mut self, before: &Image, batch: Option<Bytes>, after: SnapshotHeader) {
+        self.position = after;
+        self.try_write(|writer| {
+            let is_due = batch.is_some() && writer.is_full();
+            let segment = writer.segment_for(before, is_due)?;
             if segment.end < after.next_offset {
-                batch.map_or(Ok(()), |bytes| segment.add(Event::Batch(bytes)))?;
+                batch.map_or(Ok(()), |bytes| segment.append(Event::Batch(bytes)))?;
                 segment.end = after.next_offset;
             }
             Ok(())
         });
     }
 
-    pub fn stands_at(&mut self, image: &Image) {
-        self.at = image.snapshot_header();
-        self.attempt(|keeper| {
-            let segment = keeper.reaching(image, false)?;
+    pub fn checkpoint(&mut self, image: &Image) {
+        self.position = image.snapshot_header();
+        self.try_write(|writer| {
+            let segment = writer.segment_for(image, false)?;
             let committed_end = segment.end.0;
-            segment.add(Event::Progress(Progress {
+            segment.append(Event::Progress(Progress {
                 committed_end,
                 ..Progress::default()
             }))?;
             segment.writer.sync()?;
-            keeper.prune()
+            writer.prune()
         });
     }
 
-    pub fn read(&self) -> Option<(Vec<Events>, SnapshotHeader)> {
+    pub fn read(&self) -> Option<(Vec<SegmentReader>, SnapshotHeader)> {
         self.open.as_ref()?;
-        let kept = self.kept().ok()?;
-        let readable = kept
+        let files = self.list_files().ok()?;
+        let readable = files
             .iter()
-            .filter_map(|it| Events::of(self.disk.as_ref(), &it.path).ok());
-        Some((readable.collect(), self.at))
+            .filter_map(|it| SegmentReader::open(self.disk.as_ref(), &it.path).ok());
+        Some((readable.collect(), self.position))
     }
 
-    fn attempt(&mut self, work: impl FnOnce(&mut Keeper) -> io::Result<()>) {
+    fn try_write(&mut self, work: impl FnOnce(&mut HistoryWriter) -> io::Result<()>) {
         let now_ms = self.clock.wall().0;
-        if self.rests_until_ms.is_some_and(|until| now_ms < until) {
+        if self.retry_at_ms.is_some_and(|until| now_ms < until) {
             return;
         }
         let is_off = self.limits.bytes_max == Some(0);
-        let done = match is_off || *self.space.borrow() != Space::Enough {
+        let done = match is_off || *self.space.borrow() != DiskSpace::Enough {
             true => self
                 .disk
                 .remove_dir_all(&self.dir)
@@ -118,47 +122,50 @@ impl Keeper {
         };
         if let Err(fault) = &done {
             self.open = None;
-            if self.rests_until_ms.is_none() && !is_off {
+            if self.retry_at_ms.is_none() && !is_off {
                 tracing::warn!(%fault, dir = %self.dir.display(), "no history of the metadata is kept until that is over");
             }
         }
-        self.rests_until_ms = done.err().map(|_| now_ms + REST_MS);
+        self.retry_at_ms = done.err().map(|_| now_ms + RETRY_BACKOFF_MS);
     }
 
     /// The file, with everything up to this image in it: a new one where something is missing, or one is due.
-    fn reaching(&mut self, image: &Image, is_due: bool) -> io::Result<&mut Segment> {
-        let goes_on = |(open, _): &(Segment, i64)| {
+    fn segment_for(&mut self, image: &Image, is_due: bool) -> io::Result<&mut HistorySegment> {
+        let is_contiguous = |(open, _): &(HistorySegment, i64)| {
             image.next_offset < open.end || (image.next_offset == open.end && !is_due)
         };
         let open = match self.open.take() {
-            Some(open) if goes_on(&open) => open,
-            _ => self.begin(image)?,
+            Some(open) if is_contiguous(&open) => open,
+            _ => self.roll(image)?,
         };
         Ok(&mut self.open.insert(open).0)
     }
 
-    fn begin(&self, image: &Image) -> io::Result<(Segment, i64)> {
+    fn roll(&self, image: &Image) -> io::Result<(HistorySegment, i64)> {
         self.disk.create_dir_all(&self.dir)?;
         // It must not be what makes room scarce.
-        if self.disk.free_bytes(&self.dir)? < 2 * SCARCE_BYTES {
+        if self.disk.free_bytes(&self.dir)? < 2 * LOW_SPACE_BYTES {
             return Err(io::ErrorKind::StorageFull.into());
         }
         let now_ms = self.clock.wall().0;
         let path = self
             .dir
             .join(format!("{:020}-{now_ms:015}.history", image.next_offset.0));
-        let segment = Segment::begin(self.disk.as_ref(), &path, image)?;
+        let segment = HistorySegment::create(self.disk.as_ref(), &path, image)?;
         self.prune()?;
         Ok((segment, now_ms))
     }
 
     /// Not before its batches are as large as its image: else a large cluster would write little but images.
     fn is_full(&self) -> bool {
-        self.open.as_ref().is_some_and(|(segment, begun_ms)| {
+        self.open.as_ref().is_some_and(|(segment, start_ms)| {
             let batches_bytes = segment.writer.size_bytes() - segment.base_bytes;
-            let is_large = |max: u64| (max / FILES).max(segment.base_bytes) <= batches_bytes;
+            let is_large = |max: u64| (max / TARGET_FILE_COUNT).max(segment.base_bytes) <= batches_bytes;
             self.limits.bytes_max.is_some_and(is_large)
-                || self.is_older(*begun_ms, self.limits.age_max_ms.map(|max| max / FILES))
+                || self.is_older(
+                    *start_ms,
+                    self.limits.age_max_ms.map(|max| max / TARGET_FILE_COUNT),
+                )
         })
     }
 
@@ -169,11 +176,11 @@ impl Keeper {
 
     /// The newest file always stays.
     fn prune(&self) -> io::Result<()> {
-        let kept = self.kept()?;
-        let mut size_bytes: u64 = kept.iter().map(|it| it.size_bytes).sum();
-        for (oldest, next) in kept.iter().zip(kept.iter().skip(1)) {
+        let files = self.list_files()?;
+        let mut size_bytes: u64 = files.iter().map(|it| it.size_bytes).sum();
+        for (oldest, next) in files.iter().zip(files.iter().skip(1)) {
             if self.limits.bytes_max.is_none_or(|max| size_bytes <= max)
-                && !self.is_older(next.begun_ms, self.limits.age_max_ms)
+                && !self.is_older(next.start_ms, self.limits.age_max_ms)
             {
                 break;
             }
@@ -184,11 +191,11 @@ impl Keeper {
     }
 
     /// Oldest first.
-    fn kept(&self) -> io::Result<Vec<Kept>> {
+    fn list_files(&self) -> io::Result<Vec<HistoryFile>> {
         let files = self.disk.list(&self.dir)?.into_iter().filter_map(|entry| {
-            let (_, begun_ms) = entry.name.strip_suffix(".history")?.split_once('-')?;
-            Some(Kept {
-                begun_ms: begun_ms.parse().ok()?,
+            let (_, start_ms) = entry.name.strip_suffix(".history")?.split_once('-')?;
+            Some(HistoryFile {
+                start_ms: start_ms.parse().ok()?,
                 path: self.dir.join(&entry.name),
                 size_bytes: entry.size_bytes,
             })

@@ -19,14 +19,14 @@ use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
 use tokio::sync::{oneshot, watch};
 
-use crate::space::Space;
-use keeper::Keeper;
-pub use segment::Events;
+use crate::space::DiskSpace;
+use keeper::HistoryWriter;
+pub use segment::SegmentReader;
 
 /// What may wait for the disk; more is dropped.
-const WAITING_MAX: usize = 4_096;
+const QUEUE_CAPACITY: usize = 4_096;
 
-type Job = Box<dyn FnOnce(&mut Keeper) + Send>;
+type Job = Box<dyn FnOnce(&mut HistoryWriter) + Send>;
 
 /// The way to the thread that keeps it; by default there is none.
 #[derive(Clone, Debug, Default)]
@@ -35,24 +35,22 @@ pub struct History(Option<SyncSender<Job>>);
 impl History {
     /// Keeps one in `dir`, for a controller that begins with `image`, until the last clone is dropped.
     #[must_use]
-    pub fn keep(
+    pub fn start(
         disk: Arc<dyn Disk>,
         clock: Arc<dyn Clock>,
         dir: PathBuf,
         limits: HistorySettings,
-        space: watch::Receiver<Space>,
+        space: watch::Receiver<DiskSpace>,
         image: Arc<Image>,
     ) -> History {
-        let (jobs, waiting) = sync_channel::<Job>(WAITING_MAX);
-        let keeping = move || {
-            let mut keeper = Keeper::open(disk, clock, dir, limits, space);
-            keeper.stands_at(&image);
+        let (jobs, receiver) = sync_channel::<Job>(QUEUE_CAPACITY);
+        let run = move || {
+            let mut writer = HistoryWriter::open(disk, clock, dir, limits, space);
+            writer.checkpoint(&image);
             drop(image);
-            waiting.into_iter().for_each(|job| job(&mut keeper));
+            receiver.into_iter().for_each(|job| job(&mut writer));
         };
-        let spawned = std::thread::Builder::new()
-            .name("history".to_owned())
-            .spawn(keeping);
+        let spawned = std::thread::Builder::new().name("history".to_owned()).spawn(run);
         History(
             spawned
                 .inspect_err(|fault| tracing::warn!(%fault, "no history of the metadata is kept"))
@@ -62,23 +60,23 @@ impl History {
     }
 
     /// A batch was applied; `None` is one that says nothing.
-    pub fn applied(&self, before: Arc<Image>, batch: Option<Bytes>, after: SnapshotHeader) {
-        self.hand_in(move |keeper| keeper.applied(&before, batch, after));
+    pub fn append(&self, before: Arc<Image>, batch: Option<Bytes>, after: SnapshotHeader) {
+        self.submit(move |writer| writer.append(&before, batch, after));
     }
 
     /// A snapshot of this image is written, or has come: a restart replays nothing before it.
-    pub fn stands_at(&self, image: Arc<Image>) {
-        self.hand_in(move |keeper| keeper.stands_at(&image));
+    pub fn checkpoint(&self, image: Arc<Image>) {
+        self.submit(move |writer| writer.checkpoint(&image));
     }
 
     /// All that is kept, oldest first, and from where on the feed has the rest.
-    pub async fn read(&self) -> Option<(Vec<Events>, SnapshotHeader)> {
-        let (answer, answered) = oneshot::channel();
-        self.hand_in(move |keeper| drop(answer.send(keeper.read())));
-        answered.await.ok()?
+    pub async fn read(&self) -> Option<(Vec<SegmentReader>, SnapshotHeader)> {
+        let (reply_tx, reply_rx) = oneshot::channel();
+        self.submit(move |writer| drop(reply_tx.send(writer.read())));
+        reply_rx.await.ok()?
     }
 
-    fn hand_in(&self, job: impl FnOnce(&mut Keeper) + Send + 'static) {
+    fn submit(&self, job: impl FnOnce(&mut HistoryWriter) + Send + 'static) {
         if let Some(jobs) = &self.0 {
             // The keeper sees by the offsets that something is missing.
             let _ = jobs.try_send(Box::new(job));

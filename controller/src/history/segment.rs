@@ -12,81 +12,81 @@ use millrace_proto::Message;
 use millrace_proto::v1::FollowEvent;
 use millrace_proto::v1::follow_event::Event;
 
-use crate::frames::{Reader, Writer};
-use crate::pieces::pieces;
+use crate::frames::{FrameReader, FrameWriter};
+use crate::pieces::snapshot_chunks;
 
 const MAGIC: &[u8] = b"MRHIST01";
 
 /// The events of a file, as far as they are whole.
 #[derive(Debug)]
-pub struct Events(Reader);
+pub struct SegmentReader(FrameReader);
 
-impl Events {
-    pub(super) fn of(disk: &dyn Disk, path: &Path) -> io::Result<Events> {
-        Reader::open(disk.open(path, OpenMode::Read)?, MAGIC).map(Events)
+impl SegmentReader {
+    pub(super) fn open(disk: &dyn Disk, path: &Path) -> io::Result<SegmentReader> {
+        FrameReader::open(disk.open(path, OpenMode::Read)?, MAGIC).map(SegmentReader)
     }
 }
 
-impl Iterator for Events {
+impl Iterator for SegmentReader {
     type Item = Event;
 
     fn next(&mut self) -> Option<Event> {
-        FollowEvent::decode(self.0.frame().ok()?).ok()?.event
+        FollowEvent::decode(self.0.read_frame().ok()?).ok()?.event
     }
 }
 
 /// The file that is written.
 #[derive(Debug)]
-pub(super) struct Segment {
-    pub writer: Writer,
+pub(super) struct HistorySegment {
+    pub writer: FrameWriter,
     /// Of its image.
     pub base_bytes: u64,
     /// It has every batch below.
     pub end: MetadataOffset,
 }
 
-impl Segment {
+impl HistorySegment {
     /// A new one, which begins with an image.
-    pub fn begin(disk: &dyn Disk, path: &Path, image: &Image) -> io::Result<Segment> {
-        let writer = Writer::begin(disk.open(path, OpenMode::CreateOrWrite)?, MAGIC)?;
-        let mut segment = Segment {
+    pub fn create(disk: &dyn Disk, path: &Path, image: &Image) -> io::Result<HistorySegment> {
+        let writer = FrameWriter::create(disk.open(path, OpenMode::CreateOrWrite)?, MAGIC)?;
+        let mut segment = HistorySegment {
             writer,
             base_bytes: 0,
             end: image.next_offset,
         };
-        pieces(image).try_for_each(|piece| segment.add(Event::Snapshot(piece)))?;
+        snapshot_chunks(image).try_for_each(|chunk| segment.append(Event::Snapshot(chunk)))?;
         segment.base_bytes = segment.writer.size_bytes();
         Ok(segment)
     }
 
     /// One that an earlier process wrote, without what is torn at its end; none where its image is not whole.
-    pub fn resume(disk: &dyn Disk, path: &Path) -> Option<Segment> {
-        let mut events = Events::of(disk, path).ok()?;
-        let (mut base_bytes, mut whole_bytes, mut last) = (None, 0, None);
+    pub fn resume(disk: &dyn Disk, path: &Path) -> Option<HistorySegment> {
+        let mut events = SegmentReader::open(disk, path).ok()?;
+        let (mut base_bytes, mut valid_bytes, mut last) = (None, 0, None);
         while let Some(event) = events.next() {
-            whole_bytes = events.0.position();
-            if matches!(&event, Event::Snapshot(piece) if piece.last) {
-                base_bytes = Some(whole_bytes);
+            valid_bytes = events.0.position();
+            if matches!(&event, Event::Snapshot(chunk) if chunk.last) {
+                base_bytes = Some(valid_bytes);
             }
             last = Some(event);
         }
         let end = match last? {
-            Event::Snapshot(piece) => MetadataOffset(piece.next_offset),
+            Event::Snapshot(chunk) => MetadataOffset(chunk.next_offset),
             Event::Batch(bytes) => MetadataBatch::decode(&bytes).ok()?.end_offset(),
             Event::Progress(progress) => MetadataOffset(progress.committed_end),
             Event::Hello(_) => return None,
         };
-        let writer = Writer::resume(disk.open(path, OpenMode::Write).ok()?, whole_bytes).ok()?;
-        Some(Segment {
+        let writer = FrameWriter::resume(disk.open(path, OpenMode::Write).ok()?, valid_bytes).ok()?;
+        Some(HistorySegment {
             writer,
             base_bytes: base_bytes?,
             end,
         })
     }
 
-    pub fn add(&mut self, event: Event) -> io::Result<()> {
+    pub fn append(&mut self, event: Event) -> io::Result<()> {
         self.writer
-            .put(&FollowEvent { event: Some(event) }.encode_to_vec())?;
+            .write_frame(&FollowEvent { event: Some(event) }.encode_to_vec())?;
         self.writer.flush()
     }
 }

@@ -9,27 +9,28 @@ use ids::Moment;
 use metadata::delta::Delta;
 use observe::{Counter, DenialLog, LatencyHistogram, Metrics, RejectedConnections};
 
-use super::recent::Recent;
-use crate::election::Election;
+use super::recent::WindowedStats;
+use crate::election::LeaderSource;
 
 /// Everything that is counted.
+#[doc(alias = "QuorumControllerMetrics")]
 pub struct ControllerMetrics {
     /// By name, for the endpoint.
     pub metrics: Metrics,
     /// Controllers that became active, as far as this one saw it.
-    pub new_active: Counter,
+    pub new_active_controllers: Counter,
     /// Elections of leaders that were not in sync.
     pub unclean_elections: Counter,
     /// Committed records that they are known to have given up.
-    pub given_up: Counter,
+    pub unclean_records_lost: Counter,
     /// Elections of eligible replicas.
-    pub eligible_elections: Counter,
+    pub elr_elections: Counter,
     /// Commands that were begun.
     pub commands: Counter,
     /// Decisions that failed, and records that cannot be replayed.
     pub errors: Counter,
     /// Brokers that were given up because they were silent, their stream broke, or they left without being let go.
-    pub silent_brokers: Counter,
+    pub timed_out_brokers: Counter,
     /// The same by evidence, in the order of [`FenceCause::ALL`].
     by_evidence: [Counter; FenceCause::ALL.len()],
     /// How long commands wait for the driver.
@@ -37,13 +38,13 @@ pub struct ControllerMetrics {
     /// How long the driver takes for one event.
     pub processing_time: Arc<LatencyHistogram>,
     /// Records that were committed while this controller led.
-    pub appended: Recent,
+    pub appended: WindowedStats,
     /// Those while another did.
-    pub fetched: Recent,
+    pub fetched: WindowedStats,
     /// From a proposal to its commit.
-    pub commit_ms: Recent,
+    pub commit_ms: WindowedStats,
     /// Connections that were turned away.
-    pub turned_away: Arc<RejectedConnections>,
+    pub rejected_connections: Arc<RejectedConnections>,
     /// What clients of brokers asked for and may not do.
     pub denials: Arc<DenialLog>,
     clock: Arc<dyn Clock>,
@@ -72,24 +73,27 @@ impl ControllerMetrics {
                 format!("kafka_controller_kafkacontroller_{name}"),
                 counter.clone(),
             );
-            metrics.register_collector(move |gathered| gathered.gauge(&name, help, same.get() as f64));
+            metrics.register_collector(move |collected| collected.gauge(&name, help, same.get() as f64));
             counter
         };
         let times = |name: &str, help: &str| {
             metrics.histogram(&format!("kafka_controller_controllereventmanager_{name}"), help)
         };
         Arc::new(ControllerMetrics {
-            new_active: of_controller("newactivecontrollerscount", "Controllers that became active."),
+            new_active_controllers: of_controller(
+                "newactivecontrollerscount",
+                "Controllers that became active.",
+            ),
             unclean_elections: of(
                 "controllerstats",
                 "uncleanleaderelections_total",
                 "Elections of leaders that were not in sync.",
             ),
-            given_up: metrics.counter(
+            unclean_records_lost: metrics.counter(
                 "millrace_controller_unclean_records_given_up_total",
                 "Committed records that unclean elections are known to have given up; there may be more.",
             ),
-            eligible_elections: of(
+            elr_elections: of(
                 "controllerstats",
                 "electionfromeligibleleaderreplicas_total",
                 "Elections of replicas that were not in sync, yet known to hold all committed records.",
@@ -99,7 +103,7 @@ impl ControllerMetrics {
                 "metadataerrorcount",
                 "Decisions that failed, and records that cannot be replayed.",
             ),
-            silent_brokers: of_controller(
+            timed_out_brokers: of_controller(
                 "timedoutbrokerheartbeatcount",
                 "Brokers given up because they were silent, their stream broke, or they left without being let go.",
             ),
@@ -119,10 +123,10 @@ impl ControllerMetrics {
                 "eventqueueprocessingtimems",
                 "How long the driver takes for one event, in milliseconds.",
             ),
-            appended: Recent::default(),
-            fetched: Recent::default(),
-            commit_ms: Recent::default(),
-            turned_away: Arc::new(RejectedConnections::new(&metrics, Arc::clone(&clock))),
+            appended: WindowedStats::default(),
+            fetched: WindowedStats::default(),
+            commit_ms: WindowedStats::default(),
+            rejected_connections: Arc::new(RejectedConnections::new(&metrics, Arc::clone(&clock))),
             denials: Arc::new(DenialLog::new(&metrics, Arc::clone(&clock))),
             applied_at: AtomicU64::new(clock.now().as_nanos()),
             clock,
@@ -131,8 +135,8 @@ impl ControllerMetrics {
     }
 
     /// A broker was fenced without having asked for it.
-    pub fn gave_up(&self, cause: FenceCause) {
-        self.silent_brokers.inc();
+    pub fn record_fencing(&self, cause: FenceCause) {
+        self.timed_out_brokers.inc();
         let counters = FenceCause::ALL.iter().zip(&self.by_evidence);
         counters
             .filter(|(it, _)| **it == cause)
@@ -140,18 +144,18 @@ impl ControllerMetrics {
     }
 
     /// A batch of this controller was committed. The others do not count it: a sum would be threefold, and rise with every replay.
-    pub fn applied(&self, delta: &Delta) {
+    pub fn record_delta(&self, delta: &Delta) {
         for partition in delta.partitions.values() {
-            match Election::of(partition) {
-                Some(Election::Unclean) => self.unclean_elections.inc(),
-                Some(Election::Eligible) => self.eligible_elections.inc(),
-                Some(Election::InSync) | None => {}
+            match LeaderSource::from_delta(partition) {
+                Some(LeaderSource::Unclean) => self.unclean_elections.inc(),
+                Some(LeaderSource::Elr) => self.elr_elections.inc(),
+                Some(LeaderSource::Isr) | None => {}
             }
         }
     }
 
     /// The log moves on.
-    pub fn progressed(&self) {
+    pub fn record_progress(&self) {
         self.applied_at
             .store(self.clock.now().as_nanos(), Ordering::Relaxed);
     }

@@ -7,50 +7,53 @@ use observe::{Collected, Metrics};
 
 use super::counted::ControllerMetrics;
 use super::raft;
-use crate::services::Desk;
-use crate::space::Space;
+use crate::services::ServiceContext;
+use crate::space::DiskSpace;
 
 /// Of all partitions of the cluster.
 #[derive(Default)]
-struct Partitions {
+struct PartitionCounts {
     count: usize,
     offline: usize,
-    led_by_others: usize,
+    imbalanced: usize,
 }
 
-impl Partitions {
-    fn of(image: &Image) -> Partitions {
-        let mut all = Partitions::default();
+impl PartitionCounts {
+    fn from_image(image: &Image) -> PartitionCounts {
+        let mut all = PartitionCounts::default();
         for topic in image.topics.values() {
-            topic.partitions.values().for_each(|partition| all.add(partition));
+            topic
+                .partitions
+                .values()
+                .for_each(|partition| all.record(partition));
         }
         all
     }
 
-    fn add(&mut self, partition: &Partition) {
+    fn record(&mut self, partition: &Partition) {
         self.count += 1;
         self.offline += usize::from(partition.leader.is_none());
-        self.led_by_others += usize::from(partition.leader != partition.replicas.first().copied());
+        self.imbalanced += usize::from(partition.leader != partition.replicas.first().copied());
     }
 }
 
 /// Shows the state of a controller for as long as it lives.
-pub fn gauges(metrics: &Arc<ControllerMetrics>, desk: &Arc<Desk>) {
-    let (counts, desk): (_, Weak<Desk>) = (Arc::downgrade(metrics), Arc::downgrade(desk));
+pub fn register_gauges(metrics: &Arc<ControllerMetrics>, context: &Arc<ServiceContext>) {
+    let (counts, context): (_, Weak<ServiceContext>) = (Arc::downgrade(metrics), Arc::downgrade(context));
     let registry: &Metrics = &metrics.metrics;
-    raft::keep_released_names(registry);
-    registry.register_collector(move |gathered| {
-        if let (Some(metrics), Some(desk)) = (counts.upgrade(), desk.upgrade()) {
-            let image = desk.published.image();
-            of_cluster(&image, gathered);
-            of_controller(&metrics, &desk, &image, gathered);
-            raft::show(&metrics, &desk, &image, gathered);
+    raft::register_legacy_names(registry);
+    registry.register_collector(move |collected| {
+        if let (Some(metrics), Some(context)) = (counts.upgrade(), context.upgrade()) {
+            let image = context.published.image();
+            collect_cluster(&image, collected);
+            collect_controller(&metrics, &context, &image, collected);
+            raft::collect(&metrics, &context, &image, collected);
         }
     });
 }
 
-fn of_cluster(image: &Image, gathered: &mut Collected) {
-    let partitions = Partitions::of(image);
+fn collect_cluster(image: &Image, collected: &mut Collected) {
+    let partitions = PartitionCounts::from_image(image);
     let brokers = |which: fn(&Broker) -> bool| image.brokers.values().filter(|broker| which(broker)).count();
     let rows = [
         (
@@ -78,11 +81,11 @@ fn of_cluster(image: &Image, gathered: &mut Collected) {
         (
             "preferredreplicaimbalancecount",
             "Partitions that another replica than the first one leads.",
-            partitions.led_by_others,
+            partitions.imbalanced,
         ),
     ];
     for (name, help, count) in rows {
-        gathered.gauge(
+        collected.gauge(
             &format!("kafka_controller_kafkacontroller_{name}"),
             help,
             count as f64,
@@ -94,7 +97,7 @@ fn of_cluster(image: &Image, gathered: &mut Collected) {
             (false, true) => 20,
             (false, false) => 30,
         };
-        gathered.gauge_with_labels(
+        collected.gauge_with_labels(
             "kafka_controller_kafkacontroller_brokerregistrationstate",
             "10 fenced, 20 handing its leaderships over, 30 active.",
             &[("broker", &id.to_string())],
@@ -103,9 +106,14 @@ fn of_cluster(image: &Image, gathered: &mut Collected) {
     }
 }
 
-fn of_controller(metrics: &ControllerMetrics, desk: &Desk, image: &Image, gathered: &mut Collected) {
-    let is_active = desk.inbox.active().is_some();
-    let silent = desk.clock.now().since(metrics.applied_at());
+fn collect_controller(
+    metrics: &ControllerMetrics,
+    context: &ServiceContext,
+    image: &Image,
+    collected: &mut Collected,
+) {
+    let is_active = context.inbox.active().is_some();
+    let since_applied = context.clock.now().since(metrics.applied_at());
     let rows = [
         (
             "activecontrollercount",
@@ -125,19 +133,19 @@ fn of_controller(metrics: &ControllerMetrics, desk: &Desk, image: &Image, gather
         (
             "lastappliedrecordlagms",
             "How long ago something was applied here, in milliseconds.",
-            silent.as_secs_f64() * 1_000.0,
+            since_applied.as_secs_f64() * 1_000.0,
         ),
     ];
-    gathered.gauge(
+    collected.gauge(
         "millrace_controller_metadata_disk_state",
         "0 room on the disk of the metadata log, 1 almost full: no topic is added, 2 full: another should lead.",
-        match desk.inbox.space() {
-            Space::Enough => 0.0,
-            Space::Scarce => 1.0,
-            Space::Exhausted => 2.0,
+        match context.inbox.space() {
+            DiskSpace::Enough => 0.0,
+            DiskSpace::Scarce => 1.0,
+            DiskSpace::Exhausted => 2.0,
         },
     );
     for (name, help, value) in rows {
-        gathered.gauge(&format!("kafka_controller_kafkacontroller_{name}"), help, value);
+        collected.gauge(&format!("kafka_controller_kafkacontroller_{name}"), help, value);
     }
 }

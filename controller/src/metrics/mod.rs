@@ -12,5 +12,5 @@ mod tests;
 mod watched;
 
 pub use counted::ControllerMetrics;
-pub use gauges::gauges;
-pub use watched::Watch;
+pub use gauges::register_gauges;
+pub use watched::ControllerHealth;

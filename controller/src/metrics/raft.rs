@@ -6,14 +6,14 @@ use metadata::image::Image;
 use observe::{Collected, Metrics};
 
 use super::counted::ControllerMetrics;
-use crate::quorum::{Quorum, Role};
-use crate::services::Desk;
+use crate::quorum::{RaftNode, RaftRole};
+use crate::services::ServiceContext;
 
 const PREFIX: &str = "kafka_server_raftmetrics";
-const RELEASED_PREFIX: &str = "kafka_server_raft_metrics";
+const LEGACY_PREFIX: &str = "kafka_server_raft_metrics";
 
 /// Those that a release showed behind another prefix stand there as well.
-pub fn keep_released_names(metrics: &Metrics) {
+pub fn register_legacy_names(metrics: &Metrics) {
     for name in [
         "current_leader",
         "current_epoch",
@@ -21,34 +21,43 @@ pub fn keep_released_names(metrics: &Metrics) {
         "high_watermark",
         "number_of_voters",
     ] {
-        metrics.add_alias(&format!("{PREFIX}_{name}"), &format!("{RELEASED_PREFIX}_{name}"));
+        metrics.add_alias(&format!("{PREFIX}_{name}"), &format!("{LEGACY_PREFIX}_{name}"));
     }
 }
 
 /// Shows the quorum as this controller sees it; `image` is what is committed.
-pub fn show(metrics: &ControllerMetrics, desk: &Desk, image: &Image, gathered: &mut Collected) {
-    let (quorum, now) = (&desk.quorum, desk.clock.now());
-    let standing = quorum.standing();
+pub fn collect(
+    metrics: &ControllerMetrics,
+    context: &ServiceContext,
+    image: &Image,
+    collected: &mut Collected,
+) {
+    let (quorum, now) = (&context.quorum, context.clock.now());
+    let status = quorum.status();
     let id = |id: Option<ControllerId>| f64::from(id.map_or(-1, |id| id.0));
     let last = quorum
         .last_batch()
         .and_then(|bytes| MetadataBatch::decode(&bytes).ok());
     let log_end = last.map_or(image.next_offset, |last| last.end_offset().max(image.next_offset));
-    let voters = quorum.members().iter().filter(|member| member.votes).count();
-    let commits = metrics.commit_ms.look(now);
+    let voters = quorum
+        .member_statuses()
+        .iter()
+        .filter(|member| member.is_voter)
+        .count();
+    let commits = metrics.commit_ms.summary(now);
     let mut gauge =
-        |name: &str, help: &str, value: f64| gathered.gauge(&format!("{PREFIX}_{name}"), help, value);
+        |name: &str, help: &str, value: f64| collected.gauge(&format!("{PREFIX}_{name}"), help, value);
     gauge(
         "current_leader",
         "The controller that leads the quorum; -1 where none is known.",
-        id(standing.leader.map(|(leader, _)| leader)),
+        id(status.leader.map(|(leader, _)| leader)),
     );
     gauge(
         "current_vote",
         "For whom it voted; -1 for nobody.",
         id(quorum.voted_for()),
     );
-    gauge("current_epoch", "The newest term.", standing.term.0 as f64);
+    gauge("current_epoch", "The newest term.", status.term.0 as f64);
     gauge("log_end_offset", "Where the log ends here.", log_end.0 as f64);
     gauge(
         "high_watermark",
@@ -59,38 +68,43 @@ pub fn show(metrics: &ControllerMetrics, desk: &Desk, image: &Image, gathered: &
     gauge(
         "append_records_rate",
         "Records a second that it committed as the leader.",
-        metrics.appended.look(now).each_second,
+        metrics.appended.summary(now).per_second,
     );
     gauge(
         "fetch_records_rate",
         "Records a second that it took from a leader.",
-        metrics.fetched.look(now).each_second,
+        metrics.fetched.summary(now).per_second,
     );
     gauge(
         "commit_latency_avg",
         "Milliseconds from a proposal to its commit.",
         commits.mean,
     );
-    gauge("commit_latency_max", "The longest such time.", commits.most);
-    show_state(standing.role, gathered);
-    show_traffic(quorum, gathered);
+    gauge("commit_latency_max", "The longest such time.", commits.max);
+    collect_state(status.role, collected);
+    collect_traffic(quorum, collected);
 }
 
-fn show_state(role: Role, gathered: &mut Collected) {
+fn collect_state(role: RaftRole, collected: &mut Collected) {
     let help = "1 at the role of this controller in the quorum.";
-    let in_kafkas_words = match role {
-        Role::Learner => "observer",
+    let kafka_state = match role {
+        RaftRole::Learner => "observer",
         other => other.as_str(),
     };
-    gathered.gauge_with_labels(
+    collected.gauge_with_labels(
         &format!("{PREFIX}_current_state"),
         help,
-        &[("current_state", in_kafkas_words)],
+        &[("current_state", kafka_state)],
         1.0,
     );
-    for each in [Role::Leader, Role::Follower, Role::Candidate, Role::Learner] {
-        let name = format!("{RELEASED_PREFIX}_current_state");
-        gathered.gauge_with_labels(
+    for each in [
+        RaftRole::Leader,
+        RaftRole::Follower,
+        RaftRole::Candidate,
+        RaftRole::Learner,
+    ] {
+        let name = format!("{LEGACY_PREFIX}_current_state");
+        collected.gauge_with_labels(
             &name,
             help,
             &[("state", each.as_str())],
@@ -99,9 +113,9 @@ fn show_state(role: Role, gathered: &mut Collected) {
     }
 }
 
-fn show_traffic(quorum: &Quorum, gathered: &mut Collected) {
-    let (requests, outgoing) = quorum.traffic.requests.so_far();
-    let (responses, incoming) = quorum.traffic.responses.so_far();
+fn collect_traffic(quorum: &RaftNode, collected: &mut Collected) {
+    let (requests, outgoing) = quorum.traffic.requests.totals();
+    let (responses, incoming) = quorum.traffic.responses.totals();
     for (name, help, count) in [
         ("request", "Requests to other controllers.", requests),
         (
@@ -116,7 +130,7 @@ fn show_traffic(quorum: &Quorum, gathered: &mut Collected) {
             incoming,
         ),
     ] {
-        gathered.counter_with_labels(
+        collected.counter_with_labels(
             &format!("kafka_server_raftchannelmetrics_{name}_total"),
             help,
             &[],

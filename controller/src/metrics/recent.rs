@@ -9,7 +9,7 @@ const WINDOW: Duration = Duration::from_secs(30);
 
 /// What was noted in the window that runs, and in the one before.
 #[derive(Debug, Default)]
-pub struct Recent(Mutex<[Window; 2]>);
+pub struct WindowedStats(Mutex<[Window; 2]>);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Window {
@@ -17,22 +17,22 @@ struct Window {
     number: u64,
     count: u32,
     sum: f64,
-    most: f64,
+    max: f64,
 }
 
 /// What that comes to; all 0 where nothing was noted.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Lately {
+pub struct WindowSummary {
     /// The sum, by seconds.
-    pub each_second: f64,
+    pub per_second: f64,
     /// The sum, by notes.
     pub mean: f64,
     /// The largest note.
-    pub most: f64,
+    pub max: f64,
 }
 
 /// The window that runs, and for how long.
-fn place(now: Moment) -> (u64, Duration) {
+fn window_at(now: Moment) -> (u64, Duration) {
     let length = WINDOW.as_nanos() as u64;
     (
         now.as_nanos() / length,
@@ -40,10 +40,10 @@ fn place(now: Moment) -> (u64, Duration) {
     )
 }
 
-impl Recent {
+impl WindowedStats {
     /// Notes an amount.
-    pub fn note(&self, now: Moment, amount: f64) {
-        let (number, _) = place(now);
+    pub fn record(&self, now: Moment, amount: f64) {
+        let (number, _) = window_at(now);
         let window = &mut self.0.lock()[(number % 2) as usize];
         if window.number != number {
             *window = Window {
@@ -53,22 +53,22 @@ impl Recent {
         }
         window.count += 1;
         window.sum += amount;
-        window.most = window.most.max(amount);
+        window.max = window.max.max(amount);
     }
 
     /// How it was lately.
-    pub fn look(&self, now: Moment) -> Lately {
-        let (number, running) = place(now);
-        let (mut count, mut sum, mut most) = (0, 0.0, 0.0);
+    pub fn summary(&self, now: Moment) -> WindowSummary {
+        let (number, running) = window_at(now);
+        let (mut count, mut sum, mut max) = (0, 0.0, 0.0);
         for window in self.0.lock().iter().filter(|window| number <= window.number + 1) {
             count += window.count;
             sum += window.sum;
-            most = window.most.max(most);
+            max = window.max.max(max);
         }
-        Lately {
-            each_second: sum / (WINDOW + running).as_secs_f64(),
+        WindowSummary {
+            per_second: sum / (WINDOW + running).as_secs_f64(),
             mean: sum / f64::from(count.max(1)),
-            most,
+            max,
         }
     }
 }
@@ -80,19 +80,19 @@ mod tests {
     #[test]
     fn what_is_older_than_two_windows_does_not_count() {
         let at = |seconds: u64| Moment::from_nanos(seconds * 1_000_000_000);
-        let recent = Recent::default();
+        let recent = WindowedStats::default();
         for (second, amount) in [(5, 1_000.0), (35, 60.0), (65, 20.0)] {
-            recent.note(at(second), amount);
+            recent.record(at(second), amount);
         }
-        let (each_second, mean, most) = (2.0, 40.0, 60.0);
+        let (per_second, mean, max) = (2.0, 40.0, 60.0);
         assert_eq!(
-            recent.look(at(70)),
-            Lately {
-                each_second,
+            recent.summary(at(70)),
+            WindowSummary {
+                per_second,
                 mean,
-                most
+                max
             }
         );
-        assert_eq!(recent.look(at(120)), Lately::default());
+        assert_eq!(recent.summary(at(120)), WindowSummary::default());
     }
 }

@@ -12,8 +12,8 @@ use observe::{HealthSource, NotReady};
 use tokio::sync::watch;
 
 use super::*;
-use crate::services::testing::desk;
-use crate::space::Space;
+use crate::services::testing::test_context;
+use crate::space::DiskSpace;
 
 fn metrics() -> Arc<ControllerMetrics> {
     ControllerMetrics::new(Arc::new(SimClock::new(WallMs(1_000))))
@@ -82,21 +82,21 @@ fn elections_are_told_apart_by_what_the_new_leader_held() {
             of("uncleanleaderelections"),
         )
     };
-    metrics.applied(&led_by(2));
+    metrics.record_delta(&led_by(2));
     assert_eq!(counts(), (Some(0.0), Some(0.0)), "in sync");
-    metrics.applied(&led_by(3));
+    metrics.record_delta(&led_by(3));
     assert_eq!(counts(), (Some(1.0), Some(0.0)), "eligible");
-    metrics.applied(&led_by(4));
+    metrics.record_delta(&led_by(4));
     assert_eq!(counts(), (Some(1.0), Some(1.0)), "neither");
 }
 
 #[test]
 fn what_the_driver_does_is_counted() {
     let metrics = metrics();
-    metrics.new_active.inc();
+    metrics.new_active_controllers.inc();
     metrics.commands.inc_by(2);
     metrics.errors.inc_by(3);
-    metrics.silent_brokers.inc_by(4);
+    metrics.timed_out_brokers.inc_by(4);
     metrics.queue_time.record(Duration::from_millis(5));
     metrics.processing_time.record(Duration::from_millis(6));
 
@@ -121,9 +121,9 @@ fn what_the_driver_does_is_counted() {
 #[test]
 fn a_controller_that_still_opens_its_log_is_not_ready() {
     let clock = Arc::new(SimClock::new(WallMs(1_000)));
-    let watch = Watch::new(metrics(), clock, None);
-    let why = "starting: the metadata log is being opened";
-    assert_eq!(watch.ready(), Err(NotReady(why.into())));
+    let watch = ControllerHealth::new(metrics(), clock, None);
+    let reason = "starting: the metadata log is being opened";
+    assert_eq!(watch.ready(), Err(NotReady(reason.into())));
 }
 
 /// It refused every new topic and was ready all the same.
@@ -131,20 +131,24 @@ fn a_controller_that_still_opens_its_log_is_not_ready() {
 async fn a_controller_whose_disk_has_no_room_is_not_ready_and_says_so() {
     let dir = tempfile::tempdir().unwrap();
     let (_leading, active) = watch::channel(Some(Term(1)));
-    let (room, space) = watch::channel(Space::Enough);
-    let desk = Arc::new(desk(dir.path(), active, space).await);
+    let (room, space) = watch::channel(DiskSpace::Enough);
+    let context = Arc::new(test_context(dir.path(), active, space).await);
     let metrics = metrics();
-    gauges(&metrics, &desk);
-    let watch = Watch::new(metrics.clone(), Arc::new(SimClock::new(WallMs(1_000))), None);
-    watch.works(&desk);
+    register_gauges(&metrics, &context);
+    let watch = ControllerHealth::new(metrics.clone(), Arc::new(SimClock::new(WallMs(1_000))), None);
+    watch.set_running(&context);
     let state = || value(&metrics, "millrace_controller_metadata_disk_state");
-    let refused = |why: &str| Err(NotReady(format!("leader: the disk of the metadata log is {why}")));
+    let refused = |reason: &str| {
+        Err(NotReady(format!(
+            "leader: the disk of the metadata log is {reason}"
+        )))
+    };
 
     assert_eq!((watch.ready(), state()), (Ok(()), Some(0.0)));
-    room.send_replace(Space::Scarce);
+    room.send_replace(DiskSpace::Scarce);
     let scarce = refused("almost full: no topic and no partition is added");
     assert_eq!((watch.ready(), state()), (scarce, Some(1.0)));
-    room.send_replace(Space::Exhausted);
+    room.send_replace(DiskSpace::Exhausted);
     let exhausted = refused("full: no topic and no partition is added, and another controller should lead");
     assert_eq!((watch.ready(), state()), (exhausted, Some(2.0)));
 }

@@ -7,132 +7,132 @@ use host::Clock;
 use observe::{HealthSource, NotReady};
 
 use super::counted::ControllerMetrics;
-use crate::quorum::Lack;
-use crate::services::Desk;
-use crate::space::Space;
+use crate::quorum::NotReadyReason;
+use crate::services::ServiceContext;
+use crate::space::DiskSpace;
 
 /// The active controller writes at least so often while it has not much to say; several are missed before a controller
 /// counts as left behind.
-const MISSED_MAX: u32 = 6;
+const MISSED_WRITES_MAX: u32 = 6;
 /// Shorter silences are a busy machine's.
-const SILENCE_MIN: Duration = Duration::from_secs(3);
+const STALL_THRESHOLD_MIN: Duration = Duration::from_secs(3);
 
 /// What the endpoint asks.
-pub struct Watch {
+pub struct ControllerHealth {
     metrics: Arc<ControllerMetrics>,
     clock: Arc<dyn Clock>,
     /// How often the active controller writes something; nothing is expected without it.
     idle_interval: Option<Duration>,
     /// What there is once the log is open.
-    desk: OnceLock<Weak<Desk>>,
+    context: OnceLock<Weak<ServiceContext>>,
     /// What is wrong with the log, if the others are waited for.
-    waits: OnceLock<String>,
+    awaiting_recovery: OnceLock<String>,
 }
 
-impl Watch {
+impl ControllerHealth {
     /// A controller that begins.
     #[must_use]
     pub fn new(
         metrics: Arc<ControllerMetrics>,
         clock: Arc<dyn Clock>,
         idle_interval: Option<Duration>,
-    ) -> Watch {
-        Watch {
+    ) -> ControllerHealth {
+        ControllerHealth {
             metrics,
             clock,
             idle_interval,
-            desk: OnceLock::new(),
-            waits: OnceLock::new(),
+            context: OnceLock::new(),
+            awaiting_recovery: OnceLock::new(),
         }
     }
 
     /// The log is damaged, and can only be learnt anew from the others.
-    pub fn waits(&self, why: &str) {
+    pub fn awaiting_recovery(&self, reason: &str) {
         // It is opened once.
-        let _ = self.waits.set(why.to_owned());
+        let _ = self.awaiting_recovery.set(reason.to_owned());
     }
 
     /// The log is open, and everything is at work.
-    pub fn works(&self, desk: &Arc<Desk>) {
+    pub fn set_running(&self, context: &Arc<ServiceContext>) {
         // It begins once.
-        let _ = self.desk.set(Arc::downgrade(desk));
+        let _ = self.context.set(Arc::downgrade(context));
     }
 
-    fn obstacle(&self) -> Option<String> {
-        let Some(desk) = self.desk.get().and_then(Weak::upgrade) else {
-            return Some(match self.waits.get() {
+    fn not_ready_reason(&self) -> Option<String> {
+        let Some(context) = self.context.get().and_then(Weak::upgrade) else {
+            return Some(match self.awaiting_recovery.get() {
                 None => "starting: the metadata log is being opened".into(),
-                Some(why) => format!(
-                    "the metadata log is damaged ({why}): waiting for the other controllers to lead without this one, to \
+                Some(reason) => format!(
+                    "the metadata log is damaged ({reason}): waiting for the other controllers to lead without this one, to \
                      learn everything from them"
                 ),
             });
         };
-        if let Some(why) = desk.quarantine.lock().as_ref() {
-            return Some(format!("the metadata log cannot be replayed further: {why}"));
+        if let Some(reason) = context.quarantine.lock().as_ref() {
+            return Some(format!("the metadata log cannot be replayed further: {reason}"));
         }
-        let standing = desk.quorum.standing();
-        let (role, term) = (standing.role.as_str(), standing.term);
-        if standing.leader.is_none() {
+        let status = context.quorum.status();
+        let (role, term) = (status.role.as_str(), status.term);
+        if status.leader.is_none() {
             return Some(format!("{role}: no leader is known in term {term}"));
         }
-        if standing.leads().is_some() && desk.inbox.active().is_none() {
+        if status.leader_term().is_some() && context.inbox.active().is_none() {
             return Some(format!(
                 "leader of term {term}, and not active: no majority has answered lately"
             ));
         }
-        let lacks = desk.quorum.lack();
-        if lacks == Some(Lack::Vote) {
-            let me = desk.quorum.addressing().controller_id();
+        let not_ready = context.quorum.not_ready_reason();
+        if not_ready == Some(NotReadyReason::NotVoter) {
+            let me = context.quorum.peers().controller_id();
             return Some(
-                match desk
+                match context
                     .quorum
-                    .seats()
+                    .committed_members()
                     .get(&me)
-                    .is_none_or(|seat| seat.is_or_will_be_voter())
+                    .is_none_or(|member| member.is_or_will_be_voter())
                 {
                     true => "learner: it has no vote yet".into(),
                     false => format!("observer: it has no vote; `millrace controller add {me}` gives it one"),
                 },
             );
         }
-        if let Some(lack) = lack(desk.inbox.space()) {
-            return Some(format!("{role}: the disk of the metadata log is {lack}"));
+        if let Some(disk_problem) = describe_disk_space(context.inbox.space()) {
+            return Some(format!("{role}: the disk of the metadata log is {disk_problem}"));
         }
-        let silent = self.clock.now().since(self.metrics.applied_at());
+        let since_applied = self.clock.now().since(self.metrics.applied_at());
         if self
             .idle_interval
-            .is_some_and(|idle| (idle * MISSED_MAX).max(SILENCE_MIN) < silent)
+            .is_some_and(|idle| (idle * MISSED_WRITES_MAX).max(STALL_THRESHOLD_MIN) < since_applied)
         {
             return Some(format!(
                 "{role}: nothing was committed for {} ms",
-                silent.as_millis()
+                since_applied.as_millis()
             ));
         }
-        lacks.map(|_| format!("{role}: it has not caught up with a leader"))
+        not_ready.map(|_| format!("{role}: it has not caught up with a leader"))
     }
 }
 
 /// What lack of room means for those who ask this controller.
-fn lack(space: Space) -> Option<&'static str> {
+fn describe_disk_space(space: DiskSpace) -> Option<&'static str> {
     match space {
-        Space::Enough => None,
-        Space::Scarce => Some("almost full: no topic and no partition is added"),
-        Space::Exhausted => {
+        DiskSpace::Enough => None,
+        DiskSpace::Scarce => Some("almost full: no topic and no partition is added"),
+        DiskSpace::Exhausted => {
             Some("full: no topic and no partition is added, and another controller should lead")
         }
     }
 }
 
-impl HealthSource for Watch {
+impl HealthSource for ControllerHealth {
     fn metrics(&self) -> Result<String, String> {
         self.metrics.metrics.encode()
     }
 
     fn ready(&self) -> Result<(), NotReady> {
-        match self.obstacle() {
+        match self.not_ready_reason() {
             None => Ok(()),
-            Some(obstacle) => Err(NotReady(obstacle)),
+            Some(reason) => Err(NotReady(reason)),
         }
     }
 }

@@ -8,7 +8,7 @@ use metadata::config::NodeConfig;
 use tokio::sync::mpsc;
 
 use super::*;
-use crate::quorum::Quorum;
+use crate::quorum::RaftNode;
 use crate::settings::timing;
 
 /// Controller 101, configured with others that listen there and never answer.
@@ -24,12 +24,12 @@ fn settings(dir: &Path, others: &[TcpListener]) -> ControllerSettings {
     ControllerSettings::from_config(&config).unwrap()
 }
 
-fn opening(settings: &ControllerSettings) -> Opening<'_> {
+fn recovery(settings: &ControllerSettings) -> StartupRecovery<'_> {
     let disk: Arc<dyn Disk> = Arc::new(OsDisk);
     let cluster_id = settings.cluster_id.as_deref();
     let dir = &settings.metadata_dir;
-    let directory = Directory::open(disk.clone(), dir, settings.node_id, cluster_id, &OsEntropy).unwrap();
-    Opening::new(settings, disk, directory, quorum::dialling(None))
+    let directory = MetadataDir::open(disk.clone(), dir, settings.node_id, cluster_id, &OsEntropy).unwrap();
+    StartupRecovery::new(settings, disk, directory, quorum::network_dialer(None))
 }
 
 fn others() -> [TcpListener; 2] {
@@ -37,21 +37,27 @@ fn others() -> [TcpListener; 2] {
 }
 
 /// A directory that has taken part in a cluster, and its id.
-async fn used(dir: &Path) -> DirectoryId {
+async fn initialized_dir(dir: &Path) -> DirectoryId {
     let settings = settings(dir, &[]);
-    let mut opening = opening(&settings);
+    let mut opening = recovery(&settings);
     let id = opening.directory.id();
-    let Found::Whole(opened) = opening.look().await.unwrap() else {
+    let DirectoryContents::Intact(storage) = opening.inspect().await.unwrap() else {
         panic!("a new directory is not damaged");
     };
-    let addressing = opening.into_addressing(&opened).unwrap();
-    let (told, _committed) = mpsc::unbounded_channel();
-    let quorum = Quorum::start(opened, addressing, timing(&settings), Arc::new(OsEntropy), told);
+    let peers = opening.into_peers(&storage).unwrap();
+    let (committed_tx, _committed) = mpsc::unbounded_channel();
+    let quorum = RaftNode::start(
+        storage,
+        peers,
+        timing(&settings),
+        Arc::new(OsEntropy),
+        committed_tx,
+    );
     let (quorum, _) = quorum.await.unwrap();
-    quorum.found().await.unwrap();
-    let mut changes = quorum.changes();
-    while quorum.standing().leads().is_none() {
-        changes.next().await;
+    quorum.bootstrap().await.unwrap();
+    let mut changes = quorum.watch_status();
+    while quorum.status().leader_term().is_none() {
+        changes.changed().await;
     }
     quorum.stop().await;
     id
@@ -82,7 +88,7 @@ fn remove(path: &Path) {
     }
 }
 
-fn leave(_: &Path) {}
+fn keep(_: &Path) {}
 
 /// Of every file of a directory that voted it is tried that it is whole, empty or gone, in all combinations. What is left
 /// never votes under the old id as if it were new.
@@ -90,8 +96,8 @@ fn leave(_: &Path) {}
 async fn a_directory_that_lost_files_is_damaged_or_truly_new() {
     let (root, others) = (tempfile::tempdir().unwrap(), others());
     let original = root.path().join("original");
-    let id = used(&original).await;
-    let harms: [fn(&Path); 3] = [leave, remove, empty];
+    let id = initialized_dir(&original).await;
+    let harms: [fn(&Path); 3] = [keep, remove, empty];
     let mut tried = 0;
     for meta in harms {
         for (at, floor) in harms.iter().enumerate() {
@@ -102,17 +108,17 @@ async fn a_directory_that_lost_files_is_damaged_or_truly_new() {
                 let dir = root.path().join(tried.to_string());
                 copy(&original, &dir);
                 meta(&dir.join("meta.properties"));
-                floor(&dir.join(FLOOR));
+                floor(&dir.join(FLOOR_FILE));
                 log(&dir.join(LOG_DIR));
                 let settings = settings(&dir, &others);
-                let mut opening = opening(&settings);
+                let mut opening = recovery(&settings);
                 let left = fs::read_dir(&dir).unwrap().count();
-                match opening.look().await.unwrap() {
-                    Found::Damaged(_) => assert!(1 < tried, "nothing was harmed"),
-                    Found::Whole(opened) if opened.is_pristine() => {
+                match opening.inspect().await.unwrap() {
+                    DirectoryContents::Corrupt(_) => assert!(1 < tried, "nothing was harmed"),
+                    DirectoryContents::Intact(storage) if storage.is_uninitialized() => {
                         assert_ne!(opening.directory.id(), id, "case {tried}, {left} files");
                     }
-                    Found::Whole(_) => assert_eq!(tried, 1, "it lost something"),
+                    DirectoryContents::Intact(_) => assert_eq!(tried, 1, "it lost something"),
                 }
             }
         }
@@ -123,19 +129,25 @@ async fn a_directory_that_lost_files_is_damaged_or_truly_new() {
 async fn what_is_damaged_is_kept_and_the_controller_begins_under_another_id() {
     let (root, others) = (tempfile::tempdir().unwrap(), others());
     let dir = root.path();
-    let id = used(dir).await;
+    let id = initialized_dir(dir).await;
     fs::write(dir.join("meta.properties"), "#\nnode.id=1").unwrap();
     let settings = settings(dir, &others);
-    let mut opening = opening(&settings);
-    assert!(matches!(opening.look().await, Ok(Found::Damaged(_))));
+    let mut opening = recovery(&settings);
+    assert!(matches!(
+        opening.inspect().await,
+        Ok(DirectoryContents::Corrupt(_))
+    ));
 
-    let opened = opening.begin_anew(&OsEntropy).unwrap();
+    let storage = opening.reinitialize(&OsEntropy).unwrap();
 
-    assert!(opened.is_pristine());
+    assert!(storage.is_uninitialized());
     assert_ne!(opening.directory.id(), id);
-    let aside = dir.join("damaged-1");
-    assert_eq!(fs::read(aside.join("meta.properties")).unwrap(), b"#\nnode.id=1");
-    assert!(aside.join(FLOOR).exists() && aside.join(LOG_DIR).exists());
+    let backup_dir = dir.join("damaged-1");
+    assert_eq!(
+        fs::read(backup_dir.join("meta.properties")).unwrap(),
+        b"#\nnode.id=1"
+    );
+    assert!(backup_dir.join(FLOOR_FILE).exists() && backup_dir.join(LOG_DIR).exists());
 }
 
 /// Nobody is there to learn from, and nobody can know better: its own log names it.
@@ -143,18 +155,18 @@ async fn what_is_damaged_is_kept_and_the_controller_begins_under_another_id() {
 async fn an_only_controller_takes_its_log_up_again_when_it_is_told_the_cluster() {
     let root = tempfile::tempdir().unwrap();
     let dir = root.path();
-    let id = used(dir).await;
+    let id = initialized_dir(dir).await;
     remove(&dir.join("meta.properties"));
     let mut settings = settings(dir, &[]);
     for _ in 0..2 {
-        let refused = opening(&settings).look().await.err().unwrap().to_string();
+        let refused = recovery(&settings).inspect().await.err().unwrap().to_string();
         assert!(refused.contains("Set cluster.id to what"), "{refused}");
     }
     settings.cluster_id = Some("AAAAAAAAAAAAAAAAAAAAAw".into());
-    let mut opening = opening(&settings);
+    let mut opening = recovery(&settings);
 
-    let found = opening.look().await;
+    let found = opening.inspect().await;
 
-    assert!(matches!(found, Ok(Found::Whole(opened)) if !opened.is_pristine()));
+    assert!(matches!(found, Ok(DirectoryContents::Intact(storage)) if !storage.is_uninitialized()));
     assert_eq!(opening.directory.id(), id);
 }

@@ -17,89 +17,93 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use super::types::{raft_id, wire_id};
-use super::whereabouts::{Contacts, Whereabouts};
-use crate::claims::Claims;
+use super::whereabouts::{AddressBook, QuorumConfig};
+use crate::claims::CallerIdentity;
 
 /// Reasons for not being let in that are told. What others say has no end.
-const REASONS_MAX: usize = 64;
+const REPORTED_REJECTIONS_MAX: usize = 64;
 
 /// Called when the cluster's id becomes known, before anything is done in its name. It makes the id durable.
-pub type Adopt = Box<dyn Fn(&str) -> io::Result<()> + Send + Sync>;
+pub type PersistId = Box<dyn Fn(&str) -> io::Result<()> + Send + Sync>;
 
 /// Makes the channel to an address: it dials when it is used, and again after every loss.
-pub type Dial = Arc<dyn Fn(&str, ChannelTimeouts) -> Channel + Send + Sync>;
+pub type Dialer = Arc<dyn Fn(&str, ChannelTimeouts) -> Channel + Send + Sync>;
 
 /// Dials over the machine's network: by TLS where it is told how, else in plain text.
-pub fn dialling(nodes: Option<NodeSecurity>) -> Dial {
-    Arc::new(move |address, patience| net::channel(address, patience, nodes.as_ref()))
+pub fn network_dialer(node_security: Option<NodeSecurity>) -> Dialer {
+    Arc::new(move |address, timeout| net::channel(address, timeout, node_security.as_ref()))
 }
 
 /// The node's own address, and those of its peers.
-pub struct Addressing {
+pub struct PeerRegistry {
     me: ControllerId,
     directory: String,
-    contacts: Contacts,
-    whereabouts: Mutex<Whereabouts>,
+    quorum_config: QuorumConfig,
+    address_book: Mutex<AddressBook>,
     cluster_id: watch::Sender<Option<String>>,
     /// What was drawn when the cluster was founded; empty if nothing was.
-    founding: watch::Sender<Option<String>>,
-    taking: Mutex<()>,
-    adopt: Adopt,
-    adopt_founding: Adopt,
-    dial: Dial,
+    founding_id: watch::Sender<Option<String>>,
+    adopt_lock: Mutex<()>,
+    persist_cluster_id: PersistId,
+    persist_founding_id: PersistId,
+    dialer: Dialer,
     /// Ids that somebody else claimed.
-    impostors: Mutex<BTreeSet<i32>>,
+    rejected_senders: Mutex<BTreeSet<i32>>,
     /// Peers that did not let this node in, and why: each is told once.
-    closed: Mutex<BTreeSet<(String, String)>>,
+    reported_rejections: Mutex<BTreeSet<(String, String)>>,
     /// What each directory of a peer acknowledged to this process. A directory that has less later was put back.
     acknowledged: Mutex<BTreeMap<(u64, String), v1::Acknowledged>>,
 }
 
-impl Addressing {
+impl PeerRegistry {
     /// A controller that knows of the others what it was configured with.
     pub fn new(
         me: ControllerId,
         directory: String,
-        contacts: Contacts,
+        quorum_config: QuorumConfig,
         cluster_id: Option<String>,
-        adopt: Adopt,
-    ) -> Addressing {
-        Addressing {
+        persist_cluster_id: PersistId,
+    ) -> PeerRegistry {
+        PeerRegistry {
             me,
             directory,
-            whereabouts: Mutex::new(Whereabouts::new(me, &contacts)),
-            contacts,
+            address_book: Mutex::new(AddressBook::new(me, &quorum_config)),
+            quorum_config,
             cluster_id: watch::Sender::new(cluster_id),
-            founding: watch::Sender::new(None),
-            taking: Mutex::new(()),
-            adopt,
-            adopt_founding: Box::new(|_| Ok(())),
-            dial: dialling(None),
-            impostors: Mutex::default(),
-            closed: Mutex::default(),
+            founding_id: watch::Sender::new(None),
+            adopt_lock: Mutex::new(()),
+            persist_cluster_id,
+            persist_founding_id: Box::new(|_| Ok(())),
+            dialer: network_dialer(None),
+            rejected_senders: Mutex::default(),
+            reported_rejections: Mutex::default(),
             acknowledged: Mutex::default(),
         }
     }
 
     /// Reaches the others in another way than in plain text over the machine's network.
     #[must_use]
-    pub fn dialling(self, dial: Dial) -> Addressing {
-        Addressing { dial, ..self }
+    pub fn with_dialer(self, dialer: Dialer) -> PeerRegistry {
+        PeerRegistry { dialer, ..self }
     }
 
     /// What is known of the cluster's founding when this node begins, and how it is kept once it is known.
     #[must_use]
-    pub fn founded(self, founding: Option<String>, adopt: Adopt) -> Addressing {
-        self.founding.send_replace(founding);
-        Addressing {
-            adopt_founding: adopt,
+    pub fn with_founding_id(
+        self,
+        founding_id: Option<String>,
+        persist_cluster_id: PersistId,
+    ) -> PeerRegistry {
+        self.founding_id.send_replace(founding_id);
+        PeerRegistry {
+            persist_founding_id: persist_cluster_id,
             ..self
         }
     }
 
     /// How the others are reached.
-    pub fn dial(&self) -> &Dial {
-        &self.dial
+    pub fn dialer(&self) -> &Dialer {
+        &self.dialer
     }
 
     /// This node.
@@ -118,27 +122,27 @@ impl Addressing {
     }
 
     /// What is configured.
-    pub(super) fn contacts(&self) -> &Contacts {
-        &self.contacts
+    pub(super) fn quorum_config(&self) -> &QuorumConfig {
+        &self.quorum_config
     }
 
     /// What is known of the others.
-    pub(super) fn whereabouts(&self) -> MutexGuard<'_, Whereabouts> {
-        self.whereabouts.lock()
+    pub(super) fn address_book(&self) -> MutexGuard<'_, AddressBook> {
+        self.address_book.lock()
     }
 
     /// Who has a vote, as far as is known, and where.
     pub fn voters(&self) -> Vec<v1::ControllerAddress> {
-        self.named(Whereabouts::voters)
+        self.addresses_of(AddressBook::voters)
     }
 
     /// Every other controller that may run, and where.
     pub fn others(&self) -> Vec<v1::ControllerAddress> {
-        self.named(Whereabouts::others)
+        self.addresses_of(AddressBook::others)
     }
 
-    fn named(&self, which: fn(&Whereabouts) -> BTreeSet<ControllerId>) -> Vec<v1::ControllerAddress> {
-        let known = self.whereabouts();
+    fn addresses_of(&self, which: fn(&AddressBook) -> BTreeSet<ControllerId>) -> Vec<v1::ControllerAddress> {
+        let known = self.address_book();
         let named = |id: ControllerId| {
             let address = known.address(id)?.clone();
             Some(v1::ControllerAddress { id: id.0, address })
@@ -147,7 +151,7 @@ impl Addressing {
     }
 
     /// Whether a node that names this cluster, or none, can belong with this one.
-    pub(super) fn may_belong(&self, cluster_id: &str) -> bool {
+    pub(super) fn accepts_cluster_id(&self, cluster_id: &str) -> bool {
         cluster_id.is_empty()
             || self
                 .cluster_id
@@ -162,40 +166,40 @@ impl Addressing {
     }
 
     /// The cluster's id, as soon as it is known.
-    pub async fn known_cluster_id(&self) -> String {
-        known(&self.cluster_id).await
+    pub async fn wait_for_cluster_id(&self) -> String {
+        wait_for_value(&self.cluster_id).await
     }
 
     /// What was drawn when the cluster was founded, once that is known; empty if nothing was.
-    pub fn founding(&self) -> Option<String> {
-        self.founding.borrow().clone()
+    pub fn founding_id(&self) -> Option<String> {
+        self.founding_id.borrow().clone()
     }
 
     /// The same, as soon as it is known.
-    pub async fn known_founding(&self) -> String {
-        known(&self.founding).await
+    pub async fn wait_for_founding_id(&self) -> String {
+        wait_for_value(&self.founding_id).await
     }
 
     /// Takes on what was drawn when the cluster was founded, durably. Others may not have known it before.
     ///
     /// # Errors
     /// `InvalidInput` if another one is held; the disk's otherwise.
-    pub fn take_founding(&self, given: &str) -> io::Result<()> {
-        let _one_at_a_time = self.taking.lock();
-        match self.founding() {
-            Some(held) if held == given || given.is_empty() => return Ok(()),
-            Some(held) if !held.is_empty() => {
+    pub fn adopt_founding_id(&self, given: &str) -> io::Result<()> {
+        let _guard = self.adopt_lock.lock();
+        match self.founding_id() {
+            Some(current) if current == given || given.is_empty() => return Ok(()),
+            Some(current) if !current.is_empty() => {
                 return Err(io::Error::new(
                     io::ErrorKind::InvalidInput,
-                    format!("this node belongs to founding {held} of the cluster, not to {given}"),
+                    format!("this node belongs to founding {current} of the cluster, not to {given}"),
                 ));
             }
             _ => {}
         }
         if !given.is_empty() {
-            (self.adopt_founding)(given)?;
+            (self.persist_founding_id)(given)?;
         }
-        self.founding.send_replace(Some(given.to_owned()));
+        self.founding_id.send_replace(Some(given.to_owned()));
         Ok(())
     }
 
@@ -203,17 +207,17 @@ impl Addressing {
     ///
     /// # Errors
     /// `InvalidInput` if another id is held; the disk's otherwise.
-    pub fn take_cluster_id(&self, given: &str) -> io::Result<()> {
-        let _one_at_a_time = self.taking.lock();
-        let held = self.cluster_id();
-        match held.as_deref() {
-            Some(held) if held == given => Ok(()),
-            Some(held) => Err(io::Error::new(
+    pub fn adopt_cluster_id(&self, given: &str) -> io::Result<()> {
+        let _guard = self.adopt_lock.lock();
+        let current = self.cluster_id();
+        match current.as_deref() {
+            Some(current) if current == given => Ok(()),
+            Some(current) => Err(io::Error::new(
                 io::ErrorKind::InvalidInput,
-                format!("this node belongs to cluster {held}, not to {given}"),
+                format!("this node belongs to cluster {current}, not to {given}"),
             )),
             None => {
-                (self.adopt)(given)?;
+                (self.persist_cluster_id)(given)?;
                 self.cluster_id.send_replace(Some(given.to_owned()));
                 Ok(())
             }
@@ -221,7 +225,7 @@ impl Addressing {
     }
 
     /// Puts an envelope around a payload for one incarnation of a peer.
-    pub fn address(&self, target: u64, directory: &str, payload: Vec<u8>) -> v1::Addressed {
+    pub fn envelope(&self, target: u64, directory: &str, payload: Vec<u8>) -> v1::Addressed {
         v1::Addressed {
             cluster_id: self.cluster_id().unwrap_or_default(),
             target: wire_id(target),
@@ -229,21 +233,21 @@ impl Addressing {
             sender: self.me.0,
             payload: payload.into(),
             acknowledged: self.acknowledged_by(target, directory),
-            founding: self.founding().unwrap_or_default(),
+            founding: self.founding_id().unwrap_or_default(),
         }
     }
 
     /// Notes what a directory acknowledged.
-    pub fn note_acknowledged(&self, target: u64, directory: &str, given: v1::Acknowledged) {
+    pub fn record_acknowledged(&self, target: u64, directory: &str, given: v1::Acknowledged) {
         let mut known = self.acknowledged.lock();
-        let held = known.entry((target, directory.to_owned())).or_default();
-        if held.term < given.term {
-            (held.term, held.log_end) = (given.term, 0);
+        let current = known.entry((target, directory.to_owned())).or_default();
+        if current.term < given.term {
+            (current.term, current.log_end) = (given.term, 0);
         }
-        if held.term == given.term {
-            held.log_end = held.log_end.max(given.log_end);
+        if current.term == given.term {
+            current.log_end = current.log_end.max(given.log_end);
         }
-        held.committed_end = held.committed_end.max(given.committed_end);
+        current.committed_end = current.committed_end.max(given.committed_end);
     }
 
     /// What a directory is known to have acknowledged.
@@ -257,32 +261,32 @@ impl Addressing {
     ///
     /// # Errors
     /// Why not. It is told here once, for whoever sends it may have no way to.
-    pub fn expect_sender(&self, claims: &Claims, sender: i32) -> Result<(), String> {
-        let is_stranger = || self.whereabouts().address(ControllerId(sender)).is_none();
-        let expected = match claims.is_known() && is_stranger() {
+    pub fn verify_sender(&self, caller: &CallerIdentity, sender: i32) -> Result<(), String> {
+        let is_unknown = || self.address_book().address(ControllerId(sender)).is_none();
+        let expected = match caller.is_authenticated() && is_unknown() {
             true => Err(format!(
                 "it says that it is controller {sender}, and neither controller.quorum.voters nor the log has one of that id"
             )),
-            false => claims.expect_controller(sender),
+            false => caller.verify_controller(sender),
         };
-        if let Err(why) = &expected
-            && self.impostors.lock().insert(sender)
+        if let Err(reason) = &expected
+            && self.rejected_senders.lock().insert(sender)
         {
-            tracing::warn!(%why, "a message between controllers was refused");
+            tracing::warn!(why = %reason, "a message between controllers was refused");
         }
         expected
     }
 
     /// Why a message is not for this node, if it is not. The first message of a cluster to a node that knows none
     /// makes it a member.
-    pub fn refuse(&self, message: &v1::Addressed) -> Option<String> {
+    pub fn rejection_reason(&self, message: &v1::Addressed) -> Option<String> {
         if message.target != self.me.0 {
             return Some(format!("this is controller {}, not {}", self.me, message.target));
         }
-        let is_meant = message.target_directory == self.directory;
+        let is_target = message.target_directory == self.directory;
         #[cfg(feature = "mutants")]
-        let is_meant = is_meant || crate::mutants::old_incarnation_votes();
-        if !is_meant {
+        let is_target = is_target || crate::mutants::old_incarnation_votes();
+        if !is_target {
             return Some(format!(
                 "{ANOTHER_INCARNATION}: controller {} has directory {} here, not {}",
                 self.me, self.directory, message.target_directory
@@ -291,22 +295,24 @@ impl Addressing {
         if message.cluster_id.is_empty() {
             return Some("the message names no cluster".into());
         }
-        let taken = self.take_cluster_id(&message.cluster_id);
+        let taken = self.adopt_cluster_id(&message.cluster_id);
         taken
-            .and_then(|()| self.take_founding(&message.founding))
+            .and_then(|()| self.adopt_founding_id(&message.founding))
             .err()
             .map(|error| error.to_string())
     }
 
     /// Notes that a call to a peer came to nothing. Most of those who do not answer are away; one that does not let this node in
     /// stays so until somebody mends it.
-    pub fn note_lost(&self, target: &dyn std::fmt::Display, status: &Status) {
-        let Some(why) = not_let_in(status) else { return };
-        let mut closed = self.closed.lock();
-        if closed.len() < REASONS_MAX && closed.insert((target.to_string(), why.clone())) {
+    pub fn report_failure(&self, target: &dyn std::fmt::Display, status: &Status) {
+        let Some(reason) = auth_failure_reason(status) else {
+            return;
+        };
+        let mut closed = self.reported_rejections.lock();
+        if closed.len() < REPORTED_REJECTIONS_MAX && closed.insert((target.to_string(), reason.clone())) {
             tracing::warn!(
                 controller = %target,
-                why,
+                why = reason,
                 "another controller does not let this one in"
             );
         }
@@ -314,7 +320,7 @@ impl Addressing {
 }
 
 /// Why a dial ended before the first word, where the two ends do not take each other for nodes.
-fn not_let_in(status: &Status) -> Option<String> {
+fn auth_failure_reason(status: &Status) -> Option<String> {
     let mut next = status.source();
     while let Some(error) = next {
         if let Some(error) = error.downcast_ref::<io::Error>() {
@@ -330,7 +336,7 @@ fn not_let_in(status: &Status) -> Option<String> {
 }
 
 /// What a watched value is, as soon as it is anything.
-async fn known(value: &watch::Sender<Option<String>>) -> String {
+async fn wait_for_value(value: &watch::Sender<Option<String>>) -> String {
     let mut value = value.subscribe();
     loop {
         if let Some(known) = value.borrow_and_update().clone() {
@@ -348,15 +354,15 @@ const ANOTHER_INCARNATION: &str = "another incarnation";
 mod tests {
     use super::*;
 
-    fn node(id: i32, directory: &str, cluster_id: Option<&str>) -> Addressing {
+    fn node(id: i32, directory: &str, cluster_id: Option<&str>) -> PeerRegistry {
         let cluster_id = cluster_id.map(str::to_owned);
-        let adopt = Box::new(|_: &str| Ok(()));
-        Addressing::new(
+        let persist_cluster_id = Box::new(|_: &str| Ok(()));
+        PeerRegistry::new(
             ControllerId(id),
             directory.into(),
-            Contacts::default(),
+            QuorumConfig::default(),
             cluster_id,
-            adopt,
+            persist_cluster_id,
         )
     }
 
@@ -365,21 +371,25 @@ mod tests {
         let sender = node(1, "one", Some("ours"));
         let me = node(2, "two", Some("ours"));
 
-        assert_eq!(me.refuse(&sender.address(2, "two", Vec::new())), None);
+        assert_eq!(me.rejection_reason(&sender.envelope(2, "two", Vec::new())), None);
         assert!(
-            me.refuse(&sender.address(3, "two", Vec::new()))
+            me.rejection_reason(&sender.envelope(3, "two", Vec::new()))
                 .unwrap()
                 .contains("not 3")
         );
         assert!(
-            me.refuse(&sender.address(2, "older", Vec::new()))
+            me.rejection_reason(&sender.envelope(2, "older", Vec::new()))
                 .unwrap()
                 .starts_with(ANOTHER_INCARNATION)
         );
-        let stranger = node(1, "one", Some("theirs")).address(2, "two", Vec::new());
-        assert!(me.refuse(&stranger).unwrap().contains("belongs to cluster ours"));
+        let stranger = node(1, "one", Some("theirs")).envelope(2, "two", Vec::new());
         assert!(
-            me.refuse(&node(1, "one", None).address(2, "two", Vec::new()))
+            me.rejection_reason(&stranger)
+                .unwrap()
+                .contains("belongs to cluster ours")
+        );
+        assert!(
+            me.rejection_reason(&node(1, "one", None).envelope(2, "two", Vec::new()))
                 .is_some()
         );
     }
@@ -387,22 +397,28 @@ mod tests {
     #[test]
     fn the_first_message_makes_a_new_node_a_member_and_the_next_of_another_cluster_is_refused() {
         let me = node(2, "two", None);
-        let first = node(1, "one", Some("ours")).address(2, "two", Vec::new());
-        let second = node(1, "one", Some("theirs")).address(2, "two", Vec::new());
+        let first = node(1, "one", Some("ours")).envelope(2, "two", Vec::new());
+        let second = node(1, "one", Some("theirs")).envelope(2, "two", Vec::new());
 
-        assert_eq!(me.refuse(&first), None);
+        assert_eq!(me.rejection_reason(&first), None);
         assert_eq!(me.cluster_id().as_deref(), Some("ours"));
-        assert!(me.refuse(&second).is_some());
+        assert!(me.rejection_reason(&second).is_some());
     }
 
     #[test]
     fn an_id_that_cannot_be_kept_makes_no_member() {
         let full = || io::Error::from(io::ErrorKind::StorageFull);
-        let adopt = Box::new(move |_: &str| Err(full()));
-        let me = Addressing::new(ControllerId(2), "two".into(), Contacts::default(), None, adopt);
-        let first = node(1, "one", Some("ours")).address(2, "two", Vec::new());
+        let persist_cluster_id = Box::new(move |_: &str| Err(full()));
+        let me = PeerRegistry::new(
+            ControllerId(2),
+            "two".into(),
+            QuorumConfig::default(),
+            None,
+            persist_cluster_id,
+        );
+        let first = node(1, "one", Some("ours")).envelope(2, "two", Vec::new());
 
-        assert!(me.refuse(&first).is_some());
+        assert!(me.rejection_reason(&first).is_some());
         assert_eq!(me.cluster_id(), None);
     }
 }

@@ -14,109 +14,113 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::RaftLogStorage;
 
-use super::doubt::{Doubt, Patience, Place, Said};
-use super::member::Quorum;
-use super::types::{LogId, Metrics, Peer, raft_id};
+use super::doubt::{LastLogId, PeerLogState, RollbackCheck, WaitPhase};
+use super::member::RaftNode;
+use super::types::{LogId, Peer, RaftMetrics, raft_id};
 
 /// Controllers that were started together have all answered so long after the first majority did.
-const TIME_TO_ANSWER: Duration = Duration::from_secs(1);
+const PEER_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Whoever has more than the others leads by then, if it can.
-const TIME_TO_LEAD: Duration = Duration::from_secs(5);
+const NEWEST_LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
-impl Quorum {
+impl RaftNode {
     /// Lets this member stand for election while it may, and only then: for as long as it is polled.
-    pub(super) async fn keep_suffrage(&self) {
-        tokio::join!(self.stand_while_allowed(), self.lose_patience());
+    pub(super) async fn run_vote_guard(&self) {
+        tokio::join!(self.gate_elections(), self.advance_wait_phases());
     }
 
-    async fn stand_while_allowed(&self) {
+    async fn gate_elections(&self) {
         let mut metrics = self.raft.metrics();
-        let mut doubt = self.suffrage.doubt();
+        let mut rollback_check = self.vote_guard.rollback_check();
         loop {
-            let (is_named, leads) = {
-                let seen = metrics.borrow_watched();
-                let leads = seen.state == ServerState::Leader && seen.vote.committed;
-                (self.is_named_by(&seen), leads)
+            let (is_voter, leads) = {
+                let raft_metrics = metrics.borrow_watched();
+                let leads = raft_metrics.state == ServerState::Leader && raft_metrics.vote.committed;
+                (self.is_voter_in(&raft_metrics), leads)
             };
             if leads {
-                self.suffrage.is_beyond_doubt();
+                self.vote_guard.mark_verified();
             }
-            doubt.mark_unchanged();
-            let may_stand = is_named && self.supports(self.last().await);
-            self.raft.runtime_config().elect(may_stand);
+            rollback_check.mark_unchanged();
+            let may_campaign = is_voter && self.may_vote_for(self.last_log_id().await);
+            self.raft.runtime_config().elect(may_campaign);
             tokio::select! {
                 changed = metrics.changed() => if changed.is_err() {
                     return;
                 },
                 // Its sender lives as long as this member.
-                _ = doubt.changed() => {}
+                _ = rollback_check.changed() => {}
             }
         }
     }
 
     /// Whether the newest membership known here gives a vote to this directory.
-    fn is_named_by(&self, seen: &Metrics) -> bool {
-        let membership = seen.membership_config.membership();
-        let me = self.addressing.me();
-        let own = |peer: &Peer| peer.directory == self.addressing.directory();
+    fn is_voter_in(&self, raft_metrics: &RaftMetrics) -> bool {
+        let membership = raft_metrics.membership_config.membership();
+        let me = self.peers.me();
+        let own = |peer: &Peer| peer.directory == self.peers.directory();
         membership.voter_ids().any(|voter| voter == me) && membership.get_node(&me).is_some_and(own)
     }
 
     /// Whether a candidate whose log ends there may have this member's vote, as far as is known after a start.
-    pub(super) fn supports(&self, last: Option<LogId>) -> bool {
-        self.suffrage.allows(last.map(place))
+    pub(super) fn may_vote_for(&self, last: Option<LogId>) -> bool {
+        self.vote_guard.allows(last.map(to_last_log_id))
     }
 
     /// The last entry of this member's log.
-    pub(super) async fn last(&self) -> Option<LogId> {
+    pub(super) async fn last_log_id(&self) -> Option<LogId> {
         // It is in memory, and can always be asked.
         self.store.clone().get_log_state().await.ok()?.last_log_id
     }
 
     /// Whether the newest membership known here gives this member its vote.
-    pub(super) fn has_a_vote(&self) -> bool {
+    pub(super) fn is_voter(&self) -> bool {
         let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
-        self.is_named_by(&seen)
+        let raft_metrics = metrics.borrow_watched();
+        self.is_voter_in(&raft_metrics)
     }
 
     /// The last entry of this member's log, for those that are in doubt.
     pub(super) async fn log_position(&self) -> Option<v1::LogPosition> {
-        let Place(term, index) = place(self.last().await?);
+        let LastLogId(term, index) = to_last_log_id(self.last_log_id().await?);
         Some(v1::LogPosition { term, index })
     }
 
     /// Another controller was asked, and has answered so or not at all.
-    pub(super) async fn weigh(&self, id: ControllerId, reply: Option<&v1::ProbeReply>) {
-        let said = reply.map(|reply| Said {
-            last: reply.last.map(|last| Place(last.term, last.index)),
-            leads: reply.leads_live_quorum,
+    pub(super) async fn record_probe(&self, id: ControllerId, reply: Option<&v1::ProbeReply>) {
+        let peer_state = reply.map(|reply| PeerLogState {
+            last: reply.last.map(|last| LastLogId(last.term, last.index)),
+            is_leader: reply.leads_live_quorum,
         });
-        let (own, theirs) = (self.last().await.map(place), said.and_then(|said| said.last));
-        let named = reply.filter(|reply| self.addressing.may_belong(&reply.cluster_id));
+        let (own, theirs) = (
+            self.last_log_id().await.map(to_last_log_id),
+            peer_state.and_then(|peer_state| peer_state.last),
+        );
+        let named = reply.filter(|reply| self.peers.accepts_cluster_id(&reply.cluster_id));
         let named = named.into_iter().flat_map(|reply| &reply.voters);
         let others = named.filter_map(|voter| u64::try_from(voter.id).ok());
-        let others: Vec<u64> = others.filter(|id| *id != self.addressing.me()).collect();
-        self.suffrage.change(|doubt| {
+        let others: Vec<u64> = others.filter(|id| *id != self.peers.me()).collect();
+        self.vote_guard.update(|rollback_check| {
             if own < theirs && !others.is_empty() {
-                doubt.learn(theirs, others);
+                rollback_check.update_peers(theirs, others);
             }
-            doubt.asked(raft_id(id), said);
+            rollback_check.record_response(raft_id(id), peer_state);
         });
     }
 
-    async fn lose_patience(&self) {
-        let mut doubt = self.suffrage.doubt();
+    async fn advance_wait_phases(&self) {
+        let mut rollback_check = self.vote_guard.rollback_check();
         // Its sender lives as long as this member.
-        let _ = doubt.wait_for(Doubt::has_majority).await;
-        tokio::time::sleep(TIME_TO_ANSWER).await;
-        self.suffrage
-            .change(|doubt| doubt.lose_patience(Patience::ForTheNewest));
-        tokio::time::sleep(TIME_TO_LEAD).await;
-        self.suffrage.change(|doubt| doubt.lose_patience(Patience::Lost));
+        let _ = rollback_check.wait_for(RollbackCheck::has_majority).await;
+        tokio::time::sleep(PEER_RESPONSE_TIMEOUT).await;
+        self.vote_guard
+            .update(|rollback_check| rollback_check.advance_phase(WaitPhase::NewestLog));
+        tokio::time::sleep(NEWEST_LEADER_TIMEOUT).await;
+        self.vote_guard
+            .update(|rollback_check| rollback_check.advance_phase(WaitPhase::MajorityOnly));
     }
 }
 
-fn place(last: LogId) -> Place {
-    Place(last.leader_id.term, last.index)
+fn to_last_log_id(last: LogId) -> LastLogId {
+    LastLogId(last.leader_id.term, last.index)
 }

@@ -12,73 +12,73 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use super::mem_backend::MemMedium;
-use super::{Addressing, Contacts, Layout, Opened, Quorum, Timing};
+use super::{PeerRegistry, QuorumConfig, RaftNode, RaftStorage, RaftTiming, StorageLayout};
 
-const TIMING: Timing = Timing {
-    election_shortest: Duration::from_millis(150),
-    election_longest: Duration::from_millis(300),
+const TIMING: RaftTiming = RaftTiming {
+    election_timeout_min: Duration::from_millis(150),
+    election_timeout_max: Duration::from_millis(300),
     snapshot_bytes: u64::MAX,
     snapshot_age: None,
-    entries_kept: 3,
+    retained_entries: 3,
 };
 /// Hundreds of elections would fit in.
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// A disk that outlives the members on it.
 #[derive(Default)]
-struct Site {
+struct TestDisk {
     medium: MemMedium,
     disk: SimDisk,
 }
 
-struct Member {
-    quorum: Arc<Quorum>,
+struct TestNode {
+    quorum: Arc<RaftNode>,
     tasks: Vec<JoinHandle<()>>,
 }
 
-impl Site {
-    async fn start(&self, directory: &str, voters: &BTreeMap<ControllerId, String>) -> Member {
+impl TestDisk {
+    async fn start(&self, directory: &str, voters: &BTreeMap<ControllerId, String>) -> TestNode {
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let latency = || Duration::from_millis(1);
-        let layout = Layout::below(Path::new("/metadata"));
-        let opened = Opened::in_memory(&self.medium, &disk, &layout, latency).unwrap();
+        let layout = StorageLayout::in_dir(Path::new("/metadata"));
+        let storage = RaftStorage::in_memory(&self.medium, &disk, &layout, latency).unwrap();
         let adopt = Box::new(|_: &str| Ok(()));
         let (me, cluster_id) = (ControllerId(1), Some("ours".to_owned()));
-        let addressing = Addressing::new(
+        let peers = PeerRegistry::new(
             me,
             directory.into(),
-            Contacts::among(voters.clone(), me),
+            QuorumConfig::from_voters(voters.clone(), me),
             cluster_id,
             adopt,
         );
-        let (told, mut committed) = mpsc::unbounded_channel();
+        let (committed_tx, mut committed) = mpsc::unbounded_channel();
         let entropy = Arc::new(SeededEntropy::new(7));
-        let (quorum, _) = Quorum::start(opened, Arc::new(addressing), TIMING, entropy, told)
+        let (quorum, _) = RaftNode::start(storage, Arc::new(peers), TIMING, entropy, committed_tx)
             .await
             .unwrap();
-        let (founder, keeper) = (quorum.clone(), quorum.clone());
+        let (bootstrapper, maintainer) = (quorum.clone(), quorum.clone());
         let tasks = vec![
             tokio::spawn(async move { while committed.recv().await.is_some() {} }),
-            tokio::spawn(async move { founder.found().await.unwrap() }),
-            tokio::spawn(async move { keeper.keep_membership().await }),
+            tokio::spawn(async move { bootstrapper.bootstrap().await.unwrap() }),
+            tokio::spawn(async move { maintainer.maintain_membership().await }),
         ];
-        Member { quorum, tasks }
+        TestNode { quorum, tasks }
     }
 }
 
-impl Member {
+impl TestNode {
     /// Whether it leads at any time within a minute.
-    async fn leads(&self) -> bool {
-        let mut changes = self.quorum.changes();
+    async fn becomes_leader(&self) -> bool {
+        let mut changes = self.quorum.watch_status();
         let leading = async {
-            while self.quorum.standing().leads().is_none() {
-                changes.next().await;
+            while self.quorum.status().leader_term().is_none() {
+                changes.changed().await;
             }
         };
         tokio::time::timeout(MINUTE, leading).await.is_ok()
     }
 
-    async fn leave(self) {
+    async fn stop(self) {
         self.tasks.iter().for_each(JoinHandle::abort);
         self.quorum.stop().await;
     }
@@ -92,26 +92,26 @@ fn alone() -> BTreeMap<ControllerId, String> {
 /// just these when the others go.
 #[tokio::test(start_paused = true)]
 async fn a_log_that_gives_the_vote_to_another_disk_makes_no_leader() {
-    let site = Site::default();
-    let founder = site.start("the old disk", &alone()).await;
-    assert!(founder.leads().await);
-    founder.leave().await;
+    let test_disk = TestDisk::default();
+    let bootstrapper = test_disk.start("the old disk", &alone()).await;
+    assert!(bootstrapper.becomes_leader().await);
+    bootstrapper.stop().await;
 
-    let learner = site.start("a new disk", &alone()).await;
-    assert!(!learner.leads().await);
-    learner.leave().await;
+    let learner = test_disk.start("a new disk", &alone()).await;
+    assert!(!learner.becomes_leader().await);
+    learner.stop().await;
 
-    let founder = site.start("the old disk", &alone()).await;
-    assert!(founder.leads().await, "on its own disk it does");
+    let bootstrapper = test_disk.start("the old disk", &alone()).await;
+    assert!(bootstrapper.becomes_leader().await, "on its own disk it does");
 }
 
 /// Its directory may be a copy from the time when it was alone.
 #[tokio::test(start_paused = true)]
 async fn one_of_three_does_not_lead_on_a_log_in_which_it_was_alone() {
-    let site = Site::default();
-    let founder = site.start("disk", &alone()).await;
-    assert!(founder.leads().await);
-    founder.leave().await;
+    let test_disk = TestDisk::default();
+    let bootstrapper = test_disk.start("disk", &alone()).await;
+    assert!(bootstrapper.becomes_leader().await);
+    bootstrapper.stop().await;
     // They listen and never answer.
     let silent = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let mut voters = alone();
@@ -119,7 +119,7 @@ async fn one_of_three_does_not_lead_on_a_log_in_which_it_was_alone() {
         voters.insert(ControllerId(id), listener.local_addr().unwrap().to_string());
     }
 
-    let one = site.start("disk", &voters).await;
+    let one = test_disk.start("disk", &voters).await;
 
-    assert!(!one.leads().await);
+    assert!(!one.becomes_leader().await);
 }

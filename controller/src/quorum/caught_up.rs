@@ -4,45 +4,45 @@ use std::collections::BTreeMap;
 
 use openraft::ServerState;
 
-use super::types::{Metrics, TypeConfig, position};
+use super::types::{RaftMetrics, TypeConfig, position};
 
 /// A moment, on the clock of the consensus library.
-pub type Heard = openraft::alias::InstantOf<TypeConfig>;
+pub type RaftInstant = openraft::alias::InstantOf<TypeConfig>;
 
 /// What the leader remembers of its followers from one look to the next.
 #[derive(Debug, Default)]
-pub struct CaughtUp {
+pub struct CatchUpTracker {
     /// The end of the log at the last look.
     end: u64,
     /// When each last had everything.
-    at: BTreeMap<u64, Heard>,
+    caught_up_at: BTreeMap<u64, RaftInstant>,
 }
 
-impl CaughtUp {
+impl CatchUpTracker {
     /// Takes a look: who has everything that was there at the last one has caught up (R5.11).
-    pub fn look(&mut self, seen: &Metrics) {
-        if seen.state != ServerState::Leader {
+    pub fn update(&mut self, raft_metrics: &RaftMetrics) {
+        if raft_metrics.state != ServerState::Leader {
             *self = Self::default();
             return;
         }
-        for (id, matched) in seen.replication.iter().flatten() {
+        for (id, matched) in raft_metrics.replication.iter().flatten() {
             if self.end <= position(*matched)
-                && let Some(answered) = answered_at(seen, *id)
+                && let Some(response) = last_response_at(raft_metrics, *id)
             {
-                self.at.insert(*id, answered);
+                self.caught_up_at.insert(*id, response);
             }
         }
-        self.end = seen.last_log_index.map_or(0, |index| index + 1);
+        self.end = raft_metrics.last_log_index.map_or(0, |index| index + 1);
     }
 
     /// When a member last had everything, if it ever did.
-    pub fn last(&self, id: u64) -> Option<Heard> {
-        self.at.get(&id).copied()
+    pub fn last_caught_up(&self, id: u64) -> Option<RaftInstant> {
+        self.caught_up_at.get(&id).copied()
     }
 }
 
 /// When a follower last answered this leader.
-pub fn answered_at(seen: &Metrics, id: u64) -> Option<Heard> {
-    let last = seen.heartbeat.as_ref()?.get(&id)?.as_ref()?;
+pub fn last_response_at(raft_metrics: &RaftMetrics, id: u64) -> Option<RaftInstant> {
+    let last = raft_metrics.heartbeat.as_ref()?.get(&id)?.as_ref()?;
     Some(**last)
 }

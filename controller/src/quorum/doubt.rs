@@ -7,117 +7,120 @@ use std::collections::BTreeMap;
 
 /// The last entry of a log: its term, then its index. The greater one is the newer one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place(pub u64, pub u64);
+pub struct LastLogId(pub u64, pub u64);
 
 /// What is still waited for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Patience {
+pub enum WaitPhase {
     /// Every other controller is to say how far it is.
-    ForEverybody,
+    AllPeers,
     /// Of those that answered, the one that has most is to lead.
-    ForTheNewest,
+    NewestLog,
     /// A majority must answer, and nothing else.
-    Lost,
+    MajorityOnly,
 }
 
 /// What another controller says of itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Said {
+pub struct PeerLogState {
     /// The end of its log, if it has a vote and any entry.
-    pub last: Option<Place>,
+    pub last: Option<LastLogId>,
     /// Whether it leads a majority.
-    pub leads: bool,
+    pub is_leader: bool,
 }
 
 /// How far a member doubts what its own disk holds.
 #[derive(Clone, Debug)]
-pub struct Doubt {
+pub struct RollbackCheck {
     /// The other controllers, and what each said that answered last time.
-    others: BTreeMap<u64, Option<Said>>,
-    patience: Patience,
+    peers: BTreeMap<u64, Option<PeerLogState>>,
+    phase: WaitPhase,
     /// The log names nobody else, and bootstrap servers may know better.
-    is_unasked: bool,
+    needs_discovery: bool,
     /// The end of the log by which the others are known, where that is another's.
-    known_by: Option<Place>,
+    peers_source: Option<LastLogId>,
 }
 
-impl Doubt {
+impl RollbackCheck {
     /// That of a member which alone can know what was decided, or has promised nothing yet.
-    pub fn none() -> Doubt {
-        Doubt::about([])
+    pub fn passed() -> RollbackCheck {
+        RollbackCheck::with_peers([])
     }
 
     /// That of a member beside others.
-    pub fn about(others: impl IntoIterator<Item = u64>) -> Doubt {
-        Doubt {
-            others: others.into_iter().map(|id| (id, None)).collect(),
-            patience: Patience::ForEverybody,
-            is_unasked: false,
-            known_by: None,
+    pub fn with_peers(others: impl IntoIterator<Item = u64>) -> RollbackCheck {
+        RollbackCheck {
+            peers: others.into_iter().map(|id| (id, None)).collect(),
+            phase: WaitPhase::AllPeers,
+            needs_discovery: false,
+            peers_source: None,
         }
     }
 
     /// Where there are bootstrap servers, a member does not believe that it is alone before it has asked them once.
-    pub fn unasked(self, has_servers: bool) -> Doubt {
-        let is_unasked = has_servers && self.others.is_empty();
-        Doubt { is_unasked, ..self }
+    pub fn with_discovery(self, has_servers: bool) -> RollbackCheck {
+        let needs_discovery = has_servers && self.peers.is_empty();
+        RollbackCheck {
+            needs_discovery,
+            ..self
+        }
     }
 
     /// Everybody was asked who can be found.
-    pub fn has_asked(&mut self) {
-        self.is_unasked = false;
+    pub fn finish_discovery(&mut self) {
+        self.needs_discovery = false;
     }
 
     /// A log that is newer than this member's has these other voters: some may have come since, and some be gone for good.
-    pub fn learn(&mut self, by: Option<Place>, others: impl IntoIterator<Item = u64>) {
-        if !self.is_over() && self.known_by < by {
-            self.known_by = by;
-            self.others = others
+    pub fn update_peers(&mut self, by: Option<LastLogId>, others: impl IntoIterator<Item = u64>) {
+        if !self.is_finished() && self.peers_source < by {
+            self.peers_source = by;
+            self.peers = others
                 .into_iter()
-                .map(|id| (id, self.others.remove(&id).flatten()))
+                .map(|id| (id, self.peers.remove(&id).flatten()))
                 .collect();
         }
     }
 
     /// Another controller was asked; nothing is what a silent one says.
-    pub fn asked(&mut self, id: u64, said: Option<Said>) {
-        if let Some(held) = self.others.get_mut(&id) {
-            *held = said;
+    pub fn record_response(&mut self, id: u64, state: Option<PeerLogState>) {
+        if let Some(current) = self.peers.get_mut(&id) {
+            *current = state;
         }
     }
 
     /// Time has passed.
-    pub fn lose_patience(&mut self, patience: Patience) {
-        self.patience = self.patience.max(patience);
+    pub fn advance_phase(&mut self, phase: WaitPhase) {
+        self.phase = self.phase.max(phase);
     }
 
     /// Nothing is in doubt any more.
-    pub fn end(&mut self) {
-        *self = Doubt::none();
+    pub fn finish(&mut self) {
+        *self = RollbackCheck::passed();
     }
 
     /// Whether nothing is.
-    pub fn is_over(&self) -> bool {
-        self.others.is_empty() && !self.is_unasked
+    pub fn is_finished(&self) -> bool {
+        self.peers.is_empty() && !self.needs_discovery
     }
 
     /// How many answered.
-    fn heard(&self) -> usize {
-        self.others.values().flatten().count()
+    fn response_count(&self) -> usize {
+        self.peers.values().flatten().count()
     }
 
     /// Whether a majority is there, this one included.
     pub fn has_majority(&self) -> bool {
-        !self.is_unasked && 1 + self.others.len() < 2 * (1 + self.heard())
+        !self.needs_discovery && 1 + self.peers.len() < 2 * (1 + self.response_count())
     }
 
     /// Whether a log that ends at `last` may lead, as far as is known.
-    pub fn allows(&self, last: Option<Place>) -> bool {
-        let waited = self.heard() == self.others.len() || Patience::ForEverybody < self.patience;
-        let mut said = self.others.values().flatten();
-        let is_led = said.clone().any(|said| said.leads);
-        let is_newest = said.all(|said| said.last <= last);
-        self.has_majority() && waited && !is_led && (is_newest || self.patience == Patience::Lost)
+    pub fn allows(&self, last: Option<LastLogId>) -> bool {
+        let waited = self.response_count() == self.peers.len() || WaitPhase::AllPeers < self.phase;
+        let mut state = self.peers.values().flatten();
+        let has_leader = state.clone().any(|state| state.is_leader);
+        let is_newest = state.all(|state| state.last <= last);
+        self.has_majority() && waited && !has_leader && (is_newest || self.phase == WaitPhase::MajorityOnly)
     }
 }
 
@@ -125,83 +128,92 @@ impl Doubt {
 mod tests {
     use super::*;
 
-    const OLD: Option<Place> = Some(Place(3, 40));
-    const NEW: Option<Place> = Some(Place(4, 30));
+    const OLD: Option<LastLogId> = Some(LastLogId(3, 40));
+    const NEW: Option<LastLogId> = Some(LastLogId(4, 30));
 
-    fn ends(last: Option<Place>) -> Option<Said> {
-        Some(Said { last, leads: false })
+    fn peer_state(last: Option<LastLogId>) -> Option<PeerLogState> {
+        Some(PeerLogState {
+            last,
+            is_leader: false,
+        })
     }
 
     #[test]
     fn nobody_is_supported_before_everybody_said_how_far_it_is() {
-        let mut doubt = Doubt::about([2, 3]);
-        assert!(!doubt.allows(NEW));
-        doubt.asked(2, ends(OLD));
-        assert!(!doubt.allows(NEW));
-        doubt.asked(3, ends(OLD));
-        assert!(doubt.allows(OLD));
+        let mut rollback_check = RollbackCheck::with_peers([2, 3]);
+        assert!(!rollback_check.allows(NEW));
+        rollback_check.record_response(2, peer_state(OLD));
+        assert!(!rollback_check.allows(NEW));
+        rollback_check.record_response(3, peer_state(OLD));
+        assert!(rollback_check.allows(OLD));
     }
 
     #[test]
     fn who_has_less_than_another_is_not_supported_until_that_one_had_its_time() {
-        let mut doubt = Doubt::about([2, 3]);
-        doubt.asked(2, ends(OLD));
-        doubt.asked(3, ends(NEW));
-        assert!(!doubt.allows(OLD));
-        assert!(doubt.allows(NEW));
-        doubt.lose_patience(Patience::Lost);
-        assert!(doubt.allows(OLD));
+        let mut rollback_check = RollbackCheck::with_peers([2, 3]);
+        rollback_check.record_response(2, peer_state(OLD));
+        rollback_check.record_response(3, peer_state(NEW));
+        assert!(!rollback_check.allows(OLD));
+        assert!(rollback_check.allows(NEW));
+        rollback_check.advance_phase(WaitPhase::MajorityOnly);
+        assert!(rollback_check.allows(OLD));
     }
 
     #[test]
     fn one_that_is_away_is_waited_for_only_for_a_while_and_a_majority_always() {
-        let mut doubt = Doubt::about([2, 3]);
-        doubt.lose_patience(Patience::ForTheNewest);
-        assert!(!doubt.allows(NEW));
-        doubt.asked(2, ends(OLD));
-        assert!(doubt.allows(NEW));
-        doubt.asked(2, None);
-        doubt.lose_patience(Patience::Lost);
-        assert!(!doubt.allows(NEW));
+        let mut rollback_check = RollbackCheck::with_peers([2, 3]);
+        rollback_check.advance_phase(WaitPhase::NewestLog);
+        assert!(!rollback_check.allows(NEW));
+        rollback_check.record_response(2, peer_state(OLD));
+        assert!(rollback_check.allows(NEW));
+        rollback_check.record_response(2, None);
+        rollback_check.advance_phase(WaitPhase::MajorityOnly);
+        assert!(!rollback_check.allows(NEW));
     }
 
     #[test]
     fn nobody_else_is_supported_while_one_leads() {
-        let mut doubt = Doubt::about([2]);
+        let mut rollback_check = RollbackCheck::with_peers([2]);
         let leads = true;
-        doubt.asked(2, Some(Said { last: OLD, leads }));
-        doubt.lose_patience(Patience::Lost);
-        assert!(!doubt.allows(NEW));
+        rollback_check.record_response(
+            2,
+            Some(PeerLogState {
+                last: OLD,
+                is_leader: leads,
+            }),
+        );
+        rollback_check.advance_phase(WaitPhase::MajorityOnly);
+        assert!(!rollback_check.allows(NEW));
     }
 
     #[test]
     fn one_without_a_vote_holds_up_nobody() {
-        let mut doubt = Doubt::about([2]);
-        doubt.asked(2, ends(None));
-        assert!(doubt.allows(None));
+        let mut rollback_check = RollbackCheck::with_peers([2]);
+        rollback_check.record_response(2, peer_state(None));
+        assert!(rollback_check.allows(None));
     }
 
     #[test]
     fn those_that_a_newer_log_has_removed_are_not_waited_for() {
-        let mut doubt = Doubt::about([2, 3, 4, 5]);
-        doubt.asked(2, ends(NEW));
-        doubt.lose_patience(Patience::Lost);
-        assert!(!doubt.allows(NEW));
-        doubt.learn(NEW, [2, 3]);
-        assert!(doubt.allows(NEW));
+        let mut rollback_check = RollbackCheck::with_peers([2, 3, 4, 5]);
+        rollback_check.record_response(2, peer_state(NEW));
+        rollback_check.advance_phase(WaitPhase::MajorityOnly);
+        assert!(!rollback_check.allows(NEW));
+        rollback_check.update_peers(NEW, [2, 3]);
+        assert!(rollback_check.allows(NEW));
     }
 
     #[test]
     fn a_copy_from_the_time_when_it_was_alone_hears_of_the_others() {
-        let mut doubt = Doubt::none().unasked(true);
-        assert!(!doubt.allows(OLD));
-        doubt.learn(NEW, [2, 3]);
-        doubt.has_asked();
-        assert!(!doubt.allows(OLD));
+        let mut rollback_check = RollbackCheck::passed().with_discovery(true);
+        assert!(!rollback_check.allows(OLD));
+        rollback_check.update_peers(NEW, [2, 3]);
+        rollback_check.finish_discovery();
+        assert!(!rollback_check.allows(OLD));
     }
 
     #[test]
     fn an_only_controller_has_nobody_to_ask() {
-        assert!(Doubt::none().allows(None));
+        assert!(RollbackCheck::passed().allows(None));
     }
 }

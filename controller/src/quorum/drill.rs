@@ -13,10 +13,10 @@ use host::Disk;
 use openraft::EntryPayload;
 
 use super::log_backend::LogBackend;
-use super::opened::{Layout, open_log};
-use super::store::{LogStore, Unusable};
+use super::opened::{StorageLayout, open_log};
+use super::store::{LogStore, StoreOpenError};
 use super::types::{CommittedLeader, Entry, LogId, Proposal, Vote, decode_entry, encode_entry};
-use super::writer::Change;
+use super::writer::StoreChange;
 
 const TERM: u64 = 1;
 
@@ -31,15 +31,15 @@ pub fn voters_in(entry: &Bytes) -> Option<BTreeSet<String>> {
 }
 
 /// An open store.
-pub struct Drill {
+pub struct CrashTestStore {
     store: LogStore,
     next: u64,
 }
 
 /// A change on its way to the disk.
-pub struct Durable(Receiver<io::Result<()>>);
+pub struct PendingWrite(Receiver<io::Result<()>>);
 
-impl Durable {
+impl PendingWrite {
     /// Waits until it is durable.
     ///
     /// # Errors
@@ -56,26 +56,33 @@ impl Durable {
     }
 }
 
-impl Drill {
+impl CrashTestStore {
     /// Opens the store on sled below `dir`, as a controller does.
     ///
     /// # Errors
-    /// [`Unusable`].
-    pub fn open(disk: &Arc<dyn Disk>, dir: &Path) -> Result<Drill, Unusable> {
-        Ok(Drill::on(open_log(disk, &Layout::below(dir))?))
+    /// [`StoreOpenError`].
+    pub fn open(disk: &Arc<dyn Disk>, dir: &Path) -> Result<CrashTestStore, StoreOpenError> {
+        Ok(CrashTestStore::from_store(open_log(
+            disk,
+            &StorageLayout::in_dir(dir),
+        )?))
     }
 
     /// Opens the store on any backend.
     ///
     /// # Errors
-    /// [`Unusable`].
-    pub fn open_on(backend: impl LogBackend, disk: &dyn Disk, floor: &Path) -> Result<Drill, Unusable> {
-        Ok(Drill::on(LogStore::open(backend, disk, floor)?))
+    /// [`StoreOpenError`].
+    pub fn open_with_backend(
+        backend: impl LogBackend,
+        disk: &dyn Disk,
+        floor: &Path,
+    ) -> Result<CrashTestStore, StoreOpenError> {
+        Ok(CrashTestStore::from_store(LogStore::open(backend, disk, floor)?))
     }
 
-    fn on(store: LogStore) -> Drill {
+    fn from_store(store: LogStore) -> CrashTestStore {
         let next = store.next_index();
-        Drill { store, next }
+        CrashTestStore { store, next }
     }
 
     /// Everything that is not purged: index and payload.
@@ -85,7 +92,7 @@ impl Drill {
             EntryPayload::Normal(proposal) => proposal.0,
             EntryPayload::Blank | EntryPayload::Membership(_) => Bytes::new(),
         };
-        let entries = self.store.snapshot_of_entries().into_iter();
+        let entries = self.store.entries().into_iter();
         entries
             .map(|entry| (entry.log_id.index, payload(entry)))
             .collect()
@@ -104,7 +111,7 @@ impl Drill {
     }
 
     /// Appends entries with these payloads.
-    pub fn append(&mut self, payloads: impl IntoIterator<Item = Bytes>) -> Durable {
+    pub fn append(&mut self, payloads: impl IntoIterator<Item = Bytes>) -> PendingWrite {
         let mut entries = Vec::new();
         for payload in payloads {
             let log_id = LogId::new(CommittedLeader::new(TERM), self.next);
@@ -112,26 +119,26 @@ impl Drill {
             entries.push((self.next, encode_entry(&Entry { log_id, payload })));
             self.next += 1;
         }
-        self.change(Change::Append(entries))
+        self.change(StoreChange::Append(entries))
     }
 
     /// Drops entries up to and with `upto`.
-    pub fn purge(&mut self, upto: u64) -> Durable {
-        self.change(Change::Purge(LogId::new(CommittedLeader::new(TERM), upto)))
+    pub fn purge(&mut self, upto: u64) -> PendingWrite {
+        self.change(StoreChange::Purge(LogId::new(CommittedLeader::new(TERM), upto)))
     }
 
     /// Drops entries from `from` on.
-    pub fn truncate(&mut self, from: u64) -> Durable {
+    pub fn truncate(&mut self, from: u64) -> PendingWrite {
         self.next = from;
-        self.change(Change::TruncateFrom(from))
+        self.change(StoreChange::TruncateFrom(from))
     }
 
     /// Votes in a term.
-    pub fn vote(&mut self, term: u64) -> Durable {
-        self.change(Change::Vote(Vote::new(term, 1)))
+    pub fn vote(&mut self, term: u64) -> PendingWrite {
+        self.change(StoreChange::Vote(Vote::new(term, 1)))
     }
 
-    fn change(&self, change: Change) -> Durable {
+    fn change(&self, change: StoreChange) -> PendingWrite {
         let (tx, rx) = channel();
         self.store.queue(
             change,
@@ -140,6 +147,6 @@ impl Drill {
                 let _ = tx.send(result);
             }),
         );
-        Durable(rx)
+        PendingWrite(rx)
     }
 }

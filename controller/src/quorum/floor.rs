@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use host::{Disk, File, OpenMode};
 
-use super::trouble::on_own_files;
-use super::types::{Vote, damaged};
+use super::trouble::classify_io_error;
+use super::types::{Vote, corrupt_data};
 
 /// Slots stand a disk block apart: one torn write never touches both.
 const SLOT_STRIDE_BYTES: u64 = 4096;
@@ -20,19 +20,19 @@ const MAGIC: &[u8; 4] = b"MFL1";
 
 /// What a store must at least hold.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Floor {
+pub struct StoreFloor {
     /// The vote last given.
     pub vote: Option<Vote>,
     /// Every entry up to and with this index was synced.
     pub index: Option<u64>,
 }
 
-/// The file that keeps a [`Floor`].
+/// The file that keeps a [`StoreFloor`].
 #[derive(Debug)]
 pub struct FloorFile {
     file: Arc<dyn File>,
     sequence: u64,
-    held: Floor,
+    current: StoreFloor,
 }
 
 impl FloorFile {
@@ -42,9 +42,11 @@ impl FloorFile {
     /// `InvalidData` if the file has bytes and neither slot is whole; `Unsupported` if a newer release wrote it; the
     /// disk's otherwise.
     pub fn open(disk: &dyn Disk, path: &Path) -> io::Result<FloorFile> {
-        let file = disk.open(path, OpenMode::CreateOrWrite).map_err(on_own_files)?;
+        let file = disk
+            .open(path, OpenMode::CreateOrWrite)
+            .map_err(classify_io_error)?;
         let length = file.len()?;
-        let mut newest: Option<(u64, Floor)> = None;
+        let mut newest: Option<(u64, StoreFloor)> = None;
         for slot in 0..2 {
             let at = slot * SLOT_STRIDE_BYTES;
             if length < at + SLOT_BYTES as u64 {
@@ -52,33 +54,39 @@ impl FloorFile {
             }
             let mut bytes = [0; SLOT_BYTES];
             file.read_exact_at(&mut bytes, at)?;
-            refuse_a_newer_format(&bytes)?;
-            if let Some((sequence, floor)) = parse(&bytes)
-                && newest.as_ref().is_none_or(|(seen, _)| *seen < sequence)
+            reject_newer_format(&bytes)?;
+            if let Some((sequence, floor)) = decode_slot(&bytes)
+                && newest
+                    .as_ref()
+                    .is_none_or(|(raft_metrics, _)| *raft_metrics < sequence)
             {
                 newest = Some((sequence, floor));
             }
         }
         if newest.is_none() && 0 < length {
-            return Err(damaged("the floor file has no whole slot"));
+            return Err(corrupt_data("the floor file has no whole slot"));
         }
         let fresh = newest.is_none();
-        let (sequence, held) = newest.unwrap_or_default();
-        let mut opened = FloorFile { file, sequence, held };
+        let (sequence, current) = newest.unwrap_or_default();
+        let mut floor_file = FloorFile {
+            file,
+            sequence,
+            current,
+        };
         if fresh {
             // Both slots are laid out at once: later writes change no length.
-            opened.write(Floor::default())?;
-            opened.write(Floor::default())?;
+            floor_file.write(StoreFloor::default())?;
+            floor_file.write(StoreFloor::default())?;
             if let Some(dir) = path.parent() {
                 disk.sync_dir(dir)?;
             }
         }
-        Ok(opened)
+        Ok(floor_file)
     }
 
     /// What is held now.
-    pub fn held(&self) -> &Floor {
-        &self.held
+    pub fn current(&self) -> &StoreFloor {
+        &self.current
     }
 
     /// Whether there is anything in a floor file. An empty one was never written, or lost what it held.
@@ -89,7 +97,7 @@ impl FloorFile {
         match disk.open(path, OpenMode::Read) {
             Ok(file) => Ok(!file.is_empty()?),
             Err(fault) if fault.kind() == io::ErrorKind::NotFound => Ok(false),
-            Err(fault) => Err(on_own_files(fault)),
+            Err(fault) => Err(classify_io_error(fault)),
         }
     }
 
@@ -97,34 +105,34 @@ impl FloorFile {
     ///
     /// # Errors
     /// The disk's.
-    pub fn write_again(&mut self) -> io::Result<()> {
-        self.write(self.held.clone())?;
-        self.write(self.held.clone())
+    pub fn rewrite(&mut self) -> io::Result<()> {
+        self.write(self.current.clone())?;
+        self.write(self.current.clone())
     }
 
     /// Replaces the floor, durably; does nothing if it would not change.
     ///
     /// # Errors
     /// The disk's.
-    pub fn set(&mut self, floor: Floor) -> io::Result<()> {
-        if floor == self.held {
+    pub fn set(&mut self, floor: StoreFloor) -> io::Result<()> {
+        if floor == self.current {
             return Ok(());
         }
         self.write(floor)
     }
 
-    fn write(&mut self, floor: Floor) -> io::Result<()> {
+    fn write(&mut self, floor: StoreFloor) -> io::Result<()> {
         let sequence = self.sequence + 1;
         let at = (sequence % 2) * SLOT_STRIDE_BYTES;
-        self.file.write_at(&bytes_of(sequence, &floor), at)?;
+        self.file.write_at(&encode_slot(sequence, &floor), at)?;
         self.file.sync_data()?;
         self.sequence = sequence;
-        self.held = floor;
+        self.current = floor;
         Ok(())
     }
 }
 
-fn bytes_of(sequence: u64, floor: &Floor) -> [u8; SLOT_BYTES] {
+fn encode_slot(sequence: u64, floor: &StoreFloor) -> [u8; SLOT_BYTES] {
     let mut out = [0; SLOT_BYTES];
     out[..4].copy_from_slice(MAGIC);
     out[4..12].copy_from_slice(&sequence.to_be_bytes());
@@ -142,25 +150,25 @@ fn bytes_of(sequence: u64, floor: &Floor) -> [u8; SLOT_BYTES] {
     out
 }
 
-fn is_whole(bytes: &[u8; SLOT_BYTES]) -> bool {
+fn has_valid_checksum(bytes: &[u8; SLOT_BYTES]) -> bool {
     bytes.last_chunk::<4>() == Some(&crc32c::crc32c(&bytes[..44]).to_be_bytes())
 }
 
 /// Taken for damage, the directory would be set aside and its vote forgotten (BC-042).
-fn refuse_a_newer_format(bytes: &[u8; SLOT_BYTES]) -> io::Result<()> {
-    if !is_whole(bytes) || bytes.starts_with(MAGIC) {
+fn reject_newer_format(bytes: &[u8; SLOT_BYTES]) -> io::Result<()> {
+    if !has_valid_checksum(bytes) || bytes.starts_with(MAGIC) {
         return Ok(());
     }
     let (found, known) = (bytes[..4].escape_ascii(), MAGIC.escape_ascii());
-    let why = format!(
+    let reason = format!(
         "the floor file has format {found} where {known} is known: a newer release wrote it, start that one"
     );
-    Err(io::Error::new(io::ErrorKind::Unsupported, why))
+    Err(io::Error::new(io::ErrorKind::Unsupported, reason))
 }
 
-fn parse(bytes: &[u8; SLOT_BYTES]) -> Option<(u64, Floor)> {
+fn decode_slot(bytes: &[u8; SLOT_BYTES]) -> Option<(u64, StoreFloor)> {
     let number = |at: usize| bytes[at..].first_chunk::<8>().copied().map(u64::from_be_bytes);
-    if !is_whole(bytes) {
+    if !has_valid_checksum(bytes) {
         return None;
     }
     let (term, node) = (number(13)?, number(21)?);
@@ -170,7 +178,7 @@ fn parse(bytes: &[u8; SLOT_BYTES]) -> Option<(u64, Floor)> {
         _ => Some(Vote::new_committed(term, node)),
     };
     let index = (bytes[29] != 0).then(|| number(30)).flatten();
-    Some((number(4)?, Floor { vote, index }))
+    Some((number(4)?, StoreFloor { vote, index }))
 }
 
 #[cfg(test)]
@@ -183,11 +191,11 @@ mod tests {
         for torn in 0..2_u64 {
             let dir = tempfile::tempdir().unwrap();
             let path = dir.path().join("floor");
-            let older = Floor {
+            let older = StoreFloor {
                 vote: Some(Vote::new(3, 1)),
                 index: Some(7),
             };
-            let newer = Floor {
+            let newer = StoreFloor {
                 vote: Some(Vote::new_committed(4, 2)),
                 index: Some(9),
             };
@@ -200,7 +208,7 @@ mod tests {
             let reopened = FloorFile::open(&OsDisk, &path).unwrap();
 
             let expected = if torn == newest_slot { older } else { newer };
-            assert_eq!(*reopened.held(), expected);
+            assert_eq!(*reopened.current(), expected);
         }
     }
 

@@ -10,28 +10,28 @@ use millrace_proto::{convert, v1};
 use openraft::async_runtime::{Instant, WatchReceiver};
 use openraft::type_config::TypeConfigExt;
 
-use super::doubt::Doubt;
-use super::member::Quorum;
-use super::probing::{ask_servers, look_for_all};
-use super::seating::seats_in;
+use super::doubt::RollbackCheck;
+use super::member::RaftNode;
+use super::probing::{locate_all, probe_bootstrap_servers};
+use super::seating::decode_members;
 use super::types::{TypeConfig, raft_id};
 
 /// Pause between two rounds of questions.
-const ASK_INTERVAL: Duration = Duration::from_millis(100);
+const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 
-impl Quorum {
+impl RaftNode {
     /// Knows where the others are, for as long as it is polled.
-    pub(super) async fn keep_in_touch(&self) {
-        tokio::join!(self.follow_seats(), self.ask_around());
+    pub(super) async fn discover_peers(&self) {
+        tokio::join!(self.track_membership(), self.probe_peers());
     }
 
-    async fn follow_seats(&self) {
+    async fn track_membership(&self) {
         let mut metrics = self.raft.server_metrics();
         loop {
-            let seats = seats_in(metrics.borrow_watched().membership_config.membership());
+            let members = decode_members(metrics.borrow_watched().membership_config.membership());
             // The library has none until it has read the log.
-            if !seats.is_empty() {
-                self.addressing.whereabouts().seat(seats);
+            if !members.is_empty() {
+                self.peers.address_book().set_members(members);
             }
             if metrics.changed().await.is_err() {
                 return;
@@ -39,59 +39,61 @@ impl Quorum {
         }
     }
 
-    async fn ask_around(&self) {
+    async fn probe_peers(&self) {
         loop {
-            let mut wanted = self.addressing.whereabouts().take_news();
-            if !self.is_led() || !self.suffrage.doubt().borrow().is_over() {
-                ask_servers(&self.addressing).await;
-                wanted.extend(self.addressing.whereabouts().others());
+            let mut targets = self.peers.address_book().take_to_probe();
+            if !self.has_leader() || !self.vote_guard.rollback_check().borrow().is_finished() {
+                probe_bootstrap_servers(&self.peers).await;
+                targets.extend(self.peers.address_book().others());
             }
-            let mut asked = look_for_all(&self.addressing, wanted);
-            while let Some((id, found)) = asked.next().await {
-                self.weigh(id, found.as_ref().map(|found| &found.reply)).await;
+            let mut request = locate_all(&self.peers, targets);
+            while let Some((id, probe)) = request.next().await {
+                self.record_probe(id, probe.as_ref().map(|probe| &probe.reply))
+                    .await;
             }
-            self.suffrage.change(Doubt::has_asked);
-            tokio::time::sleep(ASK_INTERVAL).await;
+            self.vote_guard.update(RollbackCheck::finish_discovery);
+            tokio::time::sleep(PROBE_INTERVAL).await;
         }
     }
 
     /// A leader has spoken to this member.
-    pub(super) fn note_led(&self) {
-        *self.led_at.lock() = Some(TypeConfig::now());
+    pub(super) fn record_leader_contact(&self) {
+        *self.last_leader_contact.lock() = Some(TypeConfig::now());
     }
 
-    fn is_led(&self) -> bool {
-        let led_at = *self.led_at.lock();
-        led_at.is_some_and(|at| at.elapsed() < self.timing.election_longest) || self.leads_live_quorum(None)
+    fn has_leader(&self) -> bool {
+        let last_contact = *self.last_leader_contact.lock();
+        last_contact.is_some_and(|at| at.elapsed() < self.timing.election_timeout_max)
+            || self.leads_live_quorum(None)
     }
 
     /// What this node tells another that asks.
-    pub(super) async fn answer_probe(&self, asked: &v1::ProbeRequest) -> v1::ProbeReply {
-        let held = self.addressing.cluster_id().unwrap_or_default();
-        let same_cluster = asked.cluster_id.is_empty() || asked.cluster_id == held;
-        let asker = raft_id(ControllerId(asked.sender.max(0)));
+    pub(super) async fn handle_probe(&self, request: &v1::ProbeRequest) -> v1::ProbeReply {
+        let current = self.peers.cluster_id().unwrap_or_default();
+        let same_cluster = request.cluster_id.is_empty() || request.cluster_id == current;
+        let sender = raft_id(ControllerId(request.sender.max(0)));
         if same_cluster {
-            let levels = convert::controller_features(&asked.features);
-            self.addressing
-                .whereabouts()
-                .hear_release(ControllerId(asked.sender), levels);
+            let levels = convert::controller_features(&request.features);
+            self.peers
+                .address_book()
+                .set_supported_features(ControllerId(request.sender), levels);
         }
-        let (pristine, votes) = (self.store.is_pristine(), self.has_a_vote());
-        let (me, contacts) = (self.addressing.controller_id(), self.addressing.contacts());
+        let (uninitialized, votes) = (self.store.is_uninitialized(), self.is_voter());
+        let (me, quorum_config) = (self.peers.controller_id(), self.peers.quorum_config());
         v1::ProbeReply {
-            cluster_id: held,
+            cluster_id: current,
             id: me.0,
-            directory: self.addressing.directory().to_owned(),
-            pristine,
-            leads_live_quorum: same_cluster && self.leads_live_quorum(Some(asker)),
-            acknowledged: self.addressing.acknowledged_by(asker, &asked.directory),
+            directory: self.peers.directory().to_owned(),
+            pristine: uninitialized,
+            leads_live_quorum: same_cluster && self.leads_live_quorum(Some(sender)),
+            acknowledged: self.peers.acknowledged_by(sender, &request.directory),
             last: self.log_position().await.filter(|_| votes),
-            is_learning: !pristine && !votes,
-            founding: Some(self.addressing.founding().unwrap_or_default()),
-            address: contacts.own.clone(),
-            voters: self.addressing.voters(),
-            is_listed: contacts.listed.contains_key(&me),
-            auto_join: contacts.auto_join,
+            is_learning: !uninitialized && !votes,
+            founding: Some(self.peers.founding_id().unwrap_or_default()),
+            address: quorum_config.advertised_address.clone(),
+            voters: self.peers.voters(),
+            is_listed: quorum_config.static_voters.contains_key(&me),
+            auto_join: quorum_config.auto_join,
             features: convert::supported_features(),
         }
     }

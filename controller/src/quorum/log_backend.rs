@@ -20,7 +20,7 @@ pub const COMMITTED: MetaKey = "committed";
 
 /// One atomic change, applied in the order of the fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Batch {
+pub struct WriteBatch {
     /// Entries from this index on are dropped.
     pub truncate_from: Option<u64>,
     /// Entries up to and with this index are dropped.
@@ -31,7 +31,7 @@ pub struct Batch {
     pub meta: Vec<(MetaKey, Bytes)>,
 }
 
-impl Batch {
+impl WriteBatch {
     /// Whether nothing would change.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
@@ -40,14 +40,14 @@ impl Batch {
 
 /// What a store held when it was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Loaded {
+pub struct LoadedLog {
     /// The entries, indexes dense.
     pub entries: Vec<(u64, Bytes)>,
     /// The small values by name.
     pub meta: Vec<(MetaKey, Bytes)>,
 }
 
-impl Loaded {
+impl LoadedLog {
     /// One small value.
     pub fn meta(&self, key: MetaKey) -> Option<&Bytes> {
         self.meta
@@ -59,14 +59,14 @@ impl Loaded {
 
 /// What a store should hold, whatever its disk did with it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Contents {
+pub struct LogContents {
     entries: BTreeMap<u64, Bytes>,
     meta: BTreeMap<MetaKey, Bytes>,
 }
 
-impl Contents {
+impl LogContents {
     /// Changes it as a store changes.
-    pub fn apply(&mut self, batch: &Batch) {
+    pub fn apply(&mut self, batch: &WriteBatch) {
         if let Some(from) = batch.truncate_from {
             self.entries.split_off(&from);
         }
@@ -78,10 +78,10 @@ impl Contents {
     }
 
     /// What a store that holds this loads.
-    pub fn loaded(&self) -> Loaded {
+    pub fn to_loaded(&self) -> LoadedLog {
         let copied = |(index, bytes): (&u64, &Bytes)| (*index, bytes.clone());
         let named = |(key, bytes): (&MetaKey, &Bytes)| (*key, bytes.clone());
-        Loaded {
+        LoadedLog {
             entries: self.entries.iter().map(copied).collect(),
             meta: self.meta.iter().map(named).collect(),
         }
@@ -103,9 +103,9 @@ impl Contents {
     }
 }
 
-impl From<&Loaded> for Contents {
-    fn from(loaded: &Loaded) -> Self {
-        Contents {
+impl From<&LoadedLog> for LogContents {
+    fn from(loaded: &LoadedLog) -> Self {
+        LogContents {
             entries: loaded.entries.iter().cloned().collect(),
             meta: loaded.meta.iter().cloned().collect(),
         }
@@ -115,16 +115,16 @@ impl From<&Loaded> for Contents {
 /// A durable store. Owned by one thread; never called from an async task.
 ///
 /// After an error of [`LogBackend::apply`] or [`LogBackend::sync`] nobody knows what is on the disk: only
-/// [`LogBackend::renew`] makes it of use again.
+/// [`LogBackend::rebuild`] makes it of use again.
 pub trait LogBackend: Send + 'static {
     /// Everything in the store, checksums and continuity checked.
     ///
     /// # Errors
     /// `InvalidData` on a hole or a checksum that does not fit; the store's own otherwise.
-    fn load(&mut self) -> io::Result<Loaded>;
+    fn load(&mut self) -> io::Result<LoadedLog>;
 
     /// Applies a batch, atomically. It may be lost with the power until [`LogBackend::sync`] returns.
-    fn apply(&mut self, batch: &Batch) -> io::Result<()>;
+    fn apply(&mut self, batch: &WriteBatch) -> io::Result<()>;
 
     /// Makes everything applied durable.
     fn sync(&mut self) -> io::Result<()>;
@@ -133,7 +133,7 @@ pub trait LogBackend: Send + 'static {
     ///
     /// # Errors
     /// `Unsupported` where there is no such thing; the disk's otherwise, and this store stands as it stood.
-    fn renew(&mut self, _contents: &Contents) -> io::Result<()> {
+    fn rebuild(&mut self, _contents: &LogContents) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
@@ -144,11 +144,11 @@ pub trait LogBackend: Send + 'static {
 }
 
 /// Fails on the first index that does not follow the one before it.
-pub fn assert_dense(entries: &[(u64, Bytes)]) -> io::Result<()> {
+pub fn check_contiguous(entries: &[(u64, Bytes)]) -> io::Result<()> {
     for pair in entries.windows(2) {
         if pair[0].0.checked_add(1) != Some(pair[1].0) {
             let (before, after) = (pair[0].0, pair[1].0);
-            return Err(super::types::damaged(&format!(
+            return Err(super::types::corrupt_data(&format!(
                 "a hole in the log: entry {before} is followed by entry {after}"
             )));
         }

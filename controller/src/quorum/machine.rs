@@ -14,7 +14,7 @@ use openraft::{EntryPayload, OptionalSend};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
-use super::snapshots::{Dump, Newest, SnapshotFile, Snapshots};
+use super::snapshots::{LoadedSnapshot, SnapshotContents, SnapshotFile, SnapshotStore};
 use super::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, position};
 
 /// What the quorum committed, in order.
@@ -29,54 +29,54 @@ pub enum Committed {
         batch: Option<Bytes>,
     },
     /// Everything so far is replaced: the leader's log no longer reached back far enough.
-    Replaced {
+    SnapshotInstalled {
         /// The last position that it contains.
         position: u64,
         /// The new state.
-        dump: Dump,
+        snapshot: SnapshotContents,
     },
     /// Asks for the state at exactly this point.
-    Capture(oneshot::Sender<Capture>),
+    CaptureSnapshot(oneshot::Sender<SnapshotCapture>),
 }
 
 /// Dumps the state of the moment in which it was made, later and elsewhere.
-pub type Capture = Box<dyn FnOnce() -> Dump + Send>;
+pub type SnapshotCapture = Box<dyn FnOnce() -> SnapshotContents + Send>;
 
 type Snapshot = openraft::alias::SnapshotOf<TypeConfig, SnapshotFile>;
-type Current = Arc<Mutex<Option<(SnapshotMeta, SnapshotFile)>>>;
+type CurrentSnapshot = Arc<Mutex<Option<(SnapshotMeta, SnapshotFile)>>>;
 
 /// Hands on what is committed.
-pub struct Machine {
+pub struct StateMachine {
     applied: Option<LogId>,
     membership: StoredMembership,
     driver: mpsc::UnboundedSender<Committed>,
-    snapshots: Snapshots,
-    current: Current,
+    snapshots: SnapshotStore,
+    current: CurrentSnapshot,
     /// Bytes of batches applied since the last snapshot, for the policy.
-    since_snapshot: Arc<AtomicU64>,
+    bytes_since_snapshot: Arc<AtomicU64>,
 }
 
-impl Machine {
+impl StateMachine {
     /// Starts from the newest snapshot, whose dump is returned for the driver.
     pub fn new(
-        snapshots: Snapshots,
-        newest: Option<Newest>,
+        snapshots: SnapshotStore,
+        newest: Option<LoadedSnapshot>,
         driver: mpsc::UnboundedSender<Committed>,
-    ) -> (Machine, Option<Dump>) {
-        let (current, dump) = match newest {
+    ) -> (StateMachine, Option<SnapshotContents>) {
+        let (current, snapshot) = match newest {
             None => (None, None),
-            Some((meta, file, dump)) => (Some((meta, file)), Some(dump)),
+            Some((meta, file, snapshot)) => (Some((meta, file)), Some(snapshot)),
         };
         let meta = current.as_ref().map(|(meta, _)| meta.clone()).unwrap_or_default();
-        let machine = Machine {
+        let state_machine = StateMachine {
             applied: meta.last_log_id,
             membership: meta.last_membership,
             driver,
             snapshots,
             current: Arc::new(Mutex::new(current)),
-            since_snapshot: Arc::new(AtomicU64::new(0)),
+            bytes_since_snapshot: Arc::new(AtomicU64::new(0)),
         };
-        (machine, dump)
+        (state_machine, snapshot)
     }
 
     /// What the newest snapshot stands for.
@@ -88,11 +88,11 @@ impl Machine {
     }
 
     /// Counts bytes of batches applied since the last snapshot.
-    pub fn since_snapshot(&self) -> Arc<AtomicU64> {
-        self.since_snapshot.clone()
+    pub fn bytes_since_snapshot(&self) -> Arc<AtomicU64> {
+        self.bytes_since_snapshot.clone()
     }
 
-    fn hand_on(&self, committed: Committed) {
+    fn send_to_driver(&self, committed: Committed) {
         // The driver ends a moment before the quorum when the node stops. If it ends otherwise, the node does too.
         let _ = self.driver.send(committed);
     }
@@ -105,9 +105,9 @@ impl Machine {
     }
 }
 
-impl RaftStateMachine<TypeConfig> for Machine {
+impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotData = SnapshotFile;
-    type SnapshotBuilder = Builder;
+    type SnapshotBuilder = SnapshotBuildTask;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
         Ok((self.applied, self.membership.clone()))
@@ -122,7 +122,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
                 EntryPayload::Blank => None,
                 EntryPayload::Normal(proposal) => {
                     let size_bytes = proposal.0.len() as u64;
-                    self.since_snapshot.fetch_add(size_bytes, Ordering::Relaxed);
+                    self.bytes_since_snapshot.fetch_add(size_bytes, Ordering::Relaxed);
                     Some(proposal.0)
                 }
                 EntryPayload::Membership(membership) => {
@@ -130,7 +130,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
                     None
                 }
             };
-            self.hand_on(Committed::Entry {
+            self.send_to_driver(Committed::Entry {
                 position: position(Some(entry.log_id)),
                 term: entry.log_id.leader_id.term,
                 batch,
@@ -143,16 +143,16 @@ impl RaftStateMachine<TypeConfig> for Machine {
         Ok(())
     }
 
-    async fn get_snapshot_builder(&mut self) -> Builder {
+    async fn get_snapshot_builder(&mut self) -> SnapshotBuildTask {
         let (tx, captured) = oneshot::channel();
         // A driver that has ended shows when the snapshot is built.
-        self.hand_on(Committed::Capture(tx));
-        Builder {
+        self.send_to_driver(Committed::CaptureSnapshot(tx));
+        SnapshotBuildTask {
             meta: self.meta(),
             captured: Some(captured),
             snapshots: self.snapshots.clone(),
             current: self.current.clone(),
-            since_snapshot: self.since_snapshot.clone(),
+            bytes_since_snapshot: self.bytes_since_snapshot.clone(),
         }
     }
 
@@ -162,16 +162,19 @@ impl RaftStateMachine<TypeConfig> for Machine {
         snapshot: SnapshotFile,
     ) -> Result<(), io::Error> {
         let (incoming, named) = (snapshot.path.clone(), meta.clone());
-        let reading = move |snapshots: &Snapshots| snapshots.read(&snapshot.path);
-        let (_, dump) = self.snapshots.patiently(reading).await?;
-        let adopting = move |snapshots: &Snapshots| snapshots.adopt(&named, &incoming);
-        let file = self.snapshots.patiently(adopting).await?;
+        let reading = move |snapshots: &SnapshotStore| snapshots.read(&snapshot.path);
+        let (_, contents) = self.snapshots.blocking_with_retry(reading).await?;
+        let adopting = move |snapshots: &SnapshotStore| snapshots.finalize(&named, &incoming);
+        let file = self.snapshots.blocking_with_retry(adopting).await?;
         let position = position(meta.last_log_id);
-        self.hand_on(Committed::Replaced { position, dump });
+        self.send_to_driver(Committed::SnapshotInstalled {
+            position,
+            snapshot: contents,
+        });
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         *self.current.lock() = Some((meta.clone(), file));
-        self.since_snapshot.store(0, Ordering::Relaxed);
+        self.bytes_since_snapshot.store(0, Ordering::Relaxed);
         Ok(())
     }
 
@@ -182,31 +185,31 @@ impl RaftStateMachine<TypeConfig> for Machine {
 }
 
 /// Builds one snapshot off the apply path, from the state captured when it was ordered.
-pub struct Builder {
+pub struct SnapshotBuildTask {
     meta: SnapshotMeta,
-    captured: Option<oneshot::Receiver<Capture>>,
-    snapshots: Snapshots,
-    current: Current,
-    since_snapshot: Arc<AtomicU64>,
+    captured: Option<oneshot::Receiver<SnapshotCapture>>,
+    snapshots: SnapshotStore,
+    current: CurrentSnapshot,
+    bytes_since_snapshot: Arc<AtomicU64>,
 }
 
-impl RaftSnapshotBuilder<TypeConfig> for Builder {
+impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuildTask {
     type SnapshotData = SnapshotFile;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
         let ended = || io::Error::other("the driver has ended");
         let captured = self.captured.take().ok_or_else(ended)?;
         let capture = captured.await.map_err(|_| ended())?;
-        self.since_snapshot.store(0, Ordering::Relaxed);
-        let dump = self.snapshots.blocking(move || Ok(capture())).await?;
+        self.bytes_since_snapshot.store(0, Ordering::Relaxed);
+        let contents = self.snapshots.blocking(move || Ok(capture())).await?;
         let meta = self.meta.clone();
-        let writing = move |snapshots: &Snapshots| snapshots.write(&meta, &dump);
-        let snapshot = self.snapshots.patiently(writing).await?;
+        let writing = move |snapshots: &SnapshotStore| snapshots.write(&meta, &contents);
+        let snapshot = self.snapshots.blocking_with_retry(writing).await?;
         let mut current = self.current.lock();
         // A snapshot installed meanwhile may stand for more.
         if current
             .as_ref()
-            .is_none_or(|(held, _)| held.last_log_id < self.meta.last_log_id)
+            .is_none_or(|(existing, _)| existing.last_log_id < self.meta.last_log_id)
         {
             *current = Some((self.meta.clone(), snapshot.clone()));
         }

@@ -8,21 +8,21 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::log_backend::{Batch, Contents, Loaded, LogBackend, MetaKey, PURGED, assert_dense};
+use super::log_backend::{LoadedLog, LogBackend, LogContents, MetaKey, PURGED, WriteBatch, check_contiguous};
 use super::types::decode_log_id;
 
 /// The medium: outlives the backends opened on it.
 #[derive(Clone, Debug, Default)]
 pub struct MemMedium {
-    sides: Arc<Mutex<Sides>>,
+    state: Arc<Mutex<MediumState>>,
     before_sync: BeforeSync,
 }
 
 /// Called with nothing locked, just before what was written becomes durable.
 #[derive(Clone, Default)]
-struct BeforeSync(Arc<Mutex<Option<Watcher>>>);
+struct BeforeSync(Arc<Mutex<Option<SyncHook>>>);
 
-type Watcher = Box<dyn FnMut() + Send>;
+type SyncHook = Box<dyn FnMut() + Send>;
 
 impl std::fmt::Debug for BeforeSync {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -31,55 +31,55 @@ impl std::fmt::Debug for BeforeSync {
 }
 
 #[derive(Debug, Default)]
-struct Sides {
-    written: Contents,
-    durable: Contents,
+struct MediumState {
+    written: LogContents,
+    durable: LogContents,
 }
 
 impl MemMedium {
     /// What is left when the power fails now: what was synced, on a medium of its own.
     #[must_use]
     pub fn durable_copy(&self) -> MemMedium {
-        let durable = self.sides.lock().durable.clone();
-        let sides = Sides {
+        let durable = self.state.lock().durable.clone();
+        let state = MediumState {
             written: durable.clone(),
             durable,
         };
         MemMedium {
-            sides: Arc::new(Mutex::new(sides)),
+            state: Arc::new(Mutex::new(state)),
             before_sync: BeforeSync::default(),
         }
     }
 
     /// The power fails: what was not synced is gone.
     pub fn lose_power(&self) {
-        let mut sides = self.sides.lock();
-        sides.written = sides.durable.clone();
+        let mut state = self.state.lock();
+        state.written = state.durable.clone();
     }
 
     /// What a reader finds now.
     #[must_use]
-    pub fn written(&self) -> Loaded {
-        self.sides.lock().written.loaded()
+    pub fn written(&self) -> LoadedLog {
+        self.state.lock().written.to_loaded()
     }
 
     /// One small value that a power loss would leave.
     #[must_use]
     pub fn durable_meta(&self, key: MetaKey) -> Option<Bytes> {
-        self.sides.lock().durable.meta(key).cloned()
+        self.state.lock().durable.meta(key).cloned()
     }
 
     /// Whether a power loss would leave the entry of this index with these bytes, or a mark that it was purged.
     #[must_use]
-    pub fn keeps(&self, index: u64, entry: impl FnOnce(&Bytes) -> bool) -> bool {
-        let sides = self.sides.lock();
-        let purged = sides.durable.meta(PURGED).map(decode_log_id);
+    pub fn is_durable(&self, index: u64, entry: impl FnOnce(&Bytes) -> bool) -> bool {
+        let state = self.state.lock();
+        let purged = state.durable.meta(PURGED).map(decode_log_id);
         let is_purged = purged.is_some_and(|id| id.is_ok_and(|id| index <= id.index));
-        is_purged || sides.durable.entry(index).is_some_and(entry)
+        is_purged || state.durable.entry(index).is_some_and(entry)
     }
 
     /// Calls `watcher` on the writer's thread just before every sync.
-    pub fn watch_syncs(&self, watcher: impl FnMut() + Send + 'static) {
+    pub fn set_sync_hook(&self, watcher: impl FnMut() + Send + 'static) {
         *self.before_sync.0.lock() = Some(Box::new(watcher));
     }
 
@@ -96,17 +96,17 @@ pub struct MemBackend {
 }
 
 impl LogBackend for MemBackend {
-    fn load(&mut self) -> io::Result<Loaded> {
+    fn load(&mut self) -> io::Result<LoadedLog> {
         // As the real store does: a member acknowledges what it finds, without writing it again.
-        let mut sides = self.medium.sides.lock();
-        sides.durable = sides.written.clone();
-        let loaded = sides.written.loaded();
-        assert_dense(&loaded.entries)?;
+        let mut state = self.medium.state.lock();
+        state.durable = state.written.clone();
+        let loaded = state.written.to_loaded();
+        check_contiguous(&loaded.entries)?;
         Ok(loaded)
     }
 
-    fn apply(&mut self, batch: &Batch) -> io::Result<()> {
-        self.medium.sides.lock().written.apply(batch);
+    fn apply(&mut self, batch: &WriteBatch) -> io::Result<()> {
+        self.medium.state.lock().written.apply(batch);
         Ok(())
     }
 
@@ -114,8 +114,8 @@ impl LogBackend for MemBackend {
         if let Some(watcher) = self.medium.before_sync.0.lock().as_mut() {
             watcher();
         }
-        let mut sides = self.medium.sides.lock();
-        sides.durable = sides.written.clone();
+        let mut state = self.medium.state.lock();
+        state.durable = state.written.clone();
         Ok(())
     }
 }

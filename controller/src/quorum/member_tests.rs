@@ -15,33 +15,36 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tonic::transport::server::TcpIncoming;
 
-use super::{Addressing, Committed, Contacts, Dump, Layout, Opened, Quorum, Timing, Unusable, server};
+use super::{
+    Committed, PeerRegistry, QuorumConfig, RaftNode, RaftStorage, RaftTiming, SnapshotContents,
+    StorageLayout, StoreOpenError, server,
+};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-const TIMING: Timing = Timing {
-    election_shortest: Duration::from_millis(150),
-    election_longest: Duration::from_millis(300),
+const TIMING: RaftTiming = RaftTiming {
+    election_timeout_min: Duration::from_millis(150),
+    election_timeout_max: Duration::from_millis(300),
     snapshot_bytes: u64::MAX,
     snapshot_age: None,
-    entries_kept: 3,
+    retained_entries: 3,
 };
 
 /// What a member was told, replayed by the simplest of machines: a list.
 #[derive(Clone, Debug, Default)]
-struct Told {
+struct AppliedState {
     batches: Vec<Bytes>,
     replaced: bool,
 }
 
-struct Member {
-    quorum: Arc<Quorum>,
-    told: watch::Receiver<Told>,
+struct TestNode {
+    quorum: Arc<RaftNode>,
+    applied: watch::Receiver<AppliedState>,
     tasks: Vec<JoinHandle<()>>,
     stop: watch::Sender<bool>,
 }
 
-impl Member {
+impl TestNode {
     /// Starts a member on `listener`, in a directory of this id.
     async fn start(
         id: i32,
@@ -49,106 +52,110 @@ impl Member {
         dir: &Path,
         voters: BTreeMap<ControllerId, String>,
         listener: TcpListener,
-    ) -> Member {
+    ) -> TestNode {
         let disk: Arc<dyn Disk> = Arc::new(OsDisk);
         let adopt = Box::new(|_: &str| Ok(()));
         let cluster_id = Some("ours".to_owned());
-        let voters = Contacts::among(voters, ControllerId(id));
-        let addressing = Addressing::new(ControllerId(id), directory.into(), voters, cluster_id, adopt);
+        let voters = QuorumConfig::from_voters(voters, ControllerId(id));
+        let peers = PeerRegistry::new(ControllerId(id), directory.into(), voters, cluster_id, adopt);
         let opening = async {
             loop {
-                match Opened::at(&disk, &Layout::below(dir)) {
-                    Ok(opened) => return opened,
+                match RaftStorage::open(&disk, &StorageLayout::in_dir(dir)) {
+                    Ok(storage) => return storage,
                     // Connections of the member before hold the store until the others have noticed.
-                    Err(Unusable::Fault(_)) => tokio::task::yield_now().await,
+                    Err(StoreOpenError::Io(_)) => tokio::task::yield_now().await,
                     Err(damaged) => panic!("{damaged}"),
                 }
             }
         };
-        let opened = tokio::time::timeout(PATIENCE, opening)
+        let storage = tokio::time::timeout(TEST_TIMEOUT, opening)
             .await
             .expect("the store is free");
         let (sender, committed) = mpsc::unbounded_channel();
         let entropy = Arc::new(OsEntropy);
-        let (quorum, snapshot) = Quorum::start(opened, Arc::new(addressing), TIMING, entropy, sender)
+        let (quorum, snapshot) = RaftNode::start(storage, Arc::new(peers), TIMING, entropy, sender)
             .await
             .unwrap();
-        let start = Told {
-            batches: snapshot.map(|(_, dump)| dump.records).unwrap_or_default(),
+        let start = AppliedState {
+            batches: snapshot.map(|(_, contents)| contents.records).unwrap_or_default(),
             replaced: false,
         };
-        let (telling, told) = watch::channel(start);
+        let (telling, applied) = watch::channel(start);
         let (stop, mut stopped) = watch::channel(false);
         let serving = tonic::transport::Server::builder()
             .add_service(server(quorum.clone()))
             .serve_with_incoming_shutdown(TcpIncoming::from(listener), async move {
                 let _ = stopped.wait_for(|stop| *stop).await;
             });
-        let (founder, keeper) = (quorum.clone(), quorum.clone());
+        let (bootstrapper, maintainer) = (quorum.clone(), quorum.clone());
         let tasks = vec![
-            tokio::spawn(listen(committed, telling)),
+            tokio::spawn(apply_committed(committed, telling)),
             tokio::spawn(async move { serving.await.unwrap() }),
-            tokio::spawn(async move { founder.found().await.unwrap() }),
-            tokio::spawn(async move { keeper.keep_membership().await }),
+            tokio::spawn(async move { bootstrapper.bootstrap().await.unwrap() }),
+            tokio::spawn(async move { maintainer.maintain_membership().await }),
         ];
-        Member {
+        TestNode {
             quorum,
-            told,
+            applied,
             tasks,
             stop,
         }
     }
 
     /// Leaves without a word, and waits until its store is free.
-    async fn leave(self) {
+    async fn stop(self) {
         self.stop.send_replace(true);
         self.tasks.iter().for_each(JoinHandle::abort);
         self.quorum.stop().await;
     }
 
-    async fn has(&self, count: usize) -> Told {
-        let mut told = self.told.clone();
-        let waiting = told.wait_for(|told| count <= told.batches.len());
-        let told = tokio::time::timeout(PATIENCE, waiting).await;
-        told.unwrap_or_else(|_| panic!("never {count} batches"))
+    async fn wait_for_batches(&self, count: usize) -> AppliedState {
+        let mut applied = self.applied.clone();
+        let waiting = applied.wait_for(|applied| count <= applied.batches.len());
+        let applied = tokio::time::timeout(TEST_TIMEOUT, waiting).await;
+        applied
+            .unwrap_or_else(|_| panic!("never {count} batches"))
             .unwrap()
             .clone()
     }
 }
 
-async fn listen(mut committed: mpsc::UnboundedReceiver<Committed>, telling: watch::Sender<Told>) {
-    let held = Mutex::new(telling.borrow().clone());
+async fn apply_committed(
+    mut committed: mpsc::UnboundedReceiver<Committed>,
+    sender: watch::Sender<AppliedState>,
+) {
+    let current = Mutex::new(sender.borrow().clone());
     while let Some(next) = committed.recv().await {
         match next {
-            Committed::Entry { batch, .. } => held.lock().batches.extend(batch),
-            Committed::Replaced { dump, .. } => {
-                *held.lock() = Told {
-                    batches: dump.records,
+            Committed::Entry { batch, .. } => current.lock().batches.extend(batch),
+            Committed::SnapshotInstalled { snapshot, .. } => {
+                *current.lock() = AppliedState {
+                    batches: snapshot.records,
                     replaced: true,
                 };
             }
-            Committed::Capture(asked) => {
-                let records = held.lock().batches.clone();
-                let dump = Dump {
+            Committed::CaptureSnapshot(reply_tx) => {
+                let records = current.lock().batches.clone();
+                let snapshot = SnapshotContents {
                     next_offset: i64::try_from(records.len()).unwrap(),
                     last_term: 1,
                     records,
                 };
-                let _ = asked.send(Box::new(move || dump));
+                let _ = reply_tx.send(Box::new(move || snapshot));
             }
         }
-        telling.send_replace(held.lock().clone());
+        sender.send_replace(current.lock().clone());
     }
 }
 
-struct Trio {
+struct TestQuorum {
     dir: tempfile::TempDir,
     voters: BTreeMap<ControllerId, String>,
-    members: Vec<Option<Member>>,
+    members: Vec<Option<TestNode>>,
 }
 
-impl Trio {
-    async fn start() -> Trio {
+impl TestQuorum {
+    async fn start() -> TestQuorum {
         let dir = tempfile::tempdir().unwrap();
         let mut voters = BTreeMap::new();
         let mut listeners = Vec::new();
@@ -157,41 +164,41 @@ impl Trio {
             voters.insert(id, listener.local_addr().unwrap().to_string());
             listeners.push(listener);
         }
-        let mut trio = Trio {
+        let mut cluster = TestQuorum {
             dir,
             voters,
             members: Vec::new(),
         };
         for (id, listener) in (0_i32..).zip(listeners) {
-            let (dir, voters) = (trio.dir.path().join(id.to_string()), trio.voters.clone());
-            let member = Member::start(id, &format!("disk-{id}"), &dir, voters, listener).await;
-            trio.members.push(Some(member));
+            let (dir, voters) = (cluster.dir.path().join(id.to_string()), cluster.voters.clone());
+            let member = TestNode::start(id, &format!("disk-{id}"), &dir, voters, listener).await;
+            cluster.members.push(Some(member));
         }
-        trio
+        cluster
     }
 
-    fn running(&self) -> impl Iterator<Item = &Member> {
+    fn running(&self) -> impl Iterator<Item = &TestNode> {
         self.members.iter().flatten()
     }
 
     /// The member that leads, and its term.
     async fn leader(&self) -> (usize, Term) {
-        let asking = async {
+        let waiting = async {
             let mut ticks = tokio::time::interval(Duration::from_millis(5));
             loop {
                 ticks.tick().await;
                 for (at, member) in self.members.iter().enumerate() {
-                    let standing = member.as_ref().map(|member| member.quorum.standing());
-                    if let Some(term) = standing.as_ref().and_then(|standing| standing.leads())
-                        && standing
-                            .is_some_and(|standing| standing.acknowledged_ago < Some(TIMING.election_longest))
+                    let status = member.as_ref().map(|member| member.quorum.status());
+                    if let Some(term) = status.as_ref().and_then(|status| status.leader_term())
+                        && status
+                            .is_some_and(|status| status.acknowledged_ago < Some(TIMING.election_timeout_max))
                     {
                         return (at, term);
                     }
                 }
             }
         };
-        tokio::time::timeout(PATIENCE, asking)
+        tokio::time::timeout(TEST_TIMEOUT, waiting)
             .await
             .expect("somebody leads in the end")
     }
@@ -213,28 +220,28 @@ impl Trio {
         }
     }
 
-    async fn leave(&mut self, at: usize) {
-        self.members[at].take().unwrap().leave().await;
+    async fn stop(&mut self, at: usize) {
+        self.members[at].take().unwrap().stop().await;
     }
 
-    async fn come_back(&mut self, at: usize, directory: &str) {
+    async fn restart(&mut self, at: usize, directory: &str) {
         let id = i32::try_from(at).unwrap();
         let address = self.voters[&ControllerId(id)].clone();
         let listener = TcpListener::bind(address).await.unwrap();
         let dir = self.dir.path().join(id.to_string());
-        self.members[at] = Some(Member::start(id, directory, &dir, self.voters.clone(), listener).await);
+        self.members[at] = Some(TestNode::start(id, directory, &dir, self.voters.clone(), listener).await);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_one_member_is_told_all_are_told_in_the_same_order() {
-    let trio = Trio::start().await;
+    let cluster = TestQuorum::start().await;
     for n in 0..20 {
-        trio.commit(format!("batch {n}")).await;
+        cluster.commit(format!("batch {n}")).await;
     }
     let mut lists = Vec::new();
-    for member in trio.running() {
-        lists.push(member.has(20).await.batches);
+    for member in cluster.running() {
+        lists.push(member.wait_for_batches(20).await.batches);
     }
     assert_eq!(lists[0], lists[1]);
     assert_eq!(lists[0], lists[2]);
@@ -242,10 +249,10 @@ async fn what_one_member_is_told_all_are_told_in_the_same_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_proposal_bound_to_another_term_is_refused() {
-    let trio = Trio::start().await;
-    trio.commit("first".into()).await;
-    let (at, term) = trio.leader().await;
-    let leader = &trio.members[at].as_ref().unwrap().quorum;
+    let cluster = TestQuorum::start().await;
+    cluster.commit("first".into()).await;
+    let (at, term) = cluster.leader().await;
+    let leader = &cluster.members[at].as_ref().unwrap().quorum;
 
     let older = leader
         .propose(Term(term.0 - 1), Bytes::from_static(b"older"))
@@ -262,10 +269,10 @@ async fn a_proposal_bound_to_another_term_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_stops_answers_what_others_asked_and_takes_no_more() {
-    let trio = Trio::start().await;
-    let (at, _) = trio.leader().await;
-    let quorum = &trio.members[at].as_ref().unwrap().quorum;
-    let asked = quorum.taking_part().await.unwrap();
+    let cluster = TestQuorum::start().await;
+    let (at, _) = cluster.leader().await;
+    let quorum = &cluster.members[at].as_ref().unwrap().quorum;
+    let reply_tx = quorum.running_guard().await.unwrap();
     let mut stopping = std::pin::pin!(quorum.stop());
     assert!(
         futures::poll!(&mut stopping).is_pending(),
@@ -273,98 +280,127 @@ async fn a_member_that_stops_answers_what_others_asked_and_takes_no_more() {
     );
     let running = quorum.raft.metrics().borrow_watched().running_state.clone();
     assert_eq!(running, Ok(()), "the core ended before it answered");
-    drop(asked);
-    tokio::time::timeout(PATIENCE, stopping).await.unwrap();
-    assert!(quorum.taking_part().await.is_none());
+    drop(reply_tx);
+    tokio::time::timeout(TEST_TIMEOUT, stopping).await.unwrap();
+    assert!(quorum.running_guard().await.is_none());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_was_away_is_told_what_it_missed() {
-    let mut trio = Trio::start().await;
-    trio.commit("before".into()).await;
-    let (leader, _) = trio.leader().await;
+    let mut cluster = TestQuorum::start().await;
+    cluster.commit("before".into()).await;
+    let (leader, _) = cluster.leader().await;
     let away = (leader + 1) % 3;
-    trio.leave(away).await;
-    trio.commit("meanwhile".into()).await;
+    cluster.stop(away).await;
+    cluster.commit("meanwhile".into()).await;
 
-    trio.come_back(away, &format!("disk-{away}")).await;
+    cluster.restart(away, &format!("disk-{away}")).await;
 
-    let told = trio.members[away].as_ref().unwrap().has(2).await;
-    assert_eq!(told.batches.last().unwrap(), "meanwhile");
+    let applied = cluster.members[away].as_ref().unwrap().wait_for_batches(2).await;
+    assert_eq!(applied.batches.last().unwrap(), "meanwhile");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_on_a_new_disk_learns_from_a_snapshot_what_the_log_no_longer_has() {
-    let mut trio = Trio::start().await;
-    let (leader, _) = trio.leader().await;
+    let mut cluster = TestQuorum::start().await;
+    let (leader, _) = cluster.leader().await;
     let lost = (leader + 1) % 3;
-    trio.leave(lost).await;
-    std::fs::remove_dir_all(trio.dir.path().join(lost.to_string())).unwrap();
+    cluster.stop(lost).await;
+    std::fs::remove_dir_all(cluster.dir.path().join(lost.to_string())).unwrap();
     for n in 0..40 {
-        trio.commit(format!("batch {n}")).await;
+        cluster.commit(format!("batch {n}")).await;
     }
-    let snapshots = trio.dir.path().join(leader.to_string()).join("snapshots");
-    trio.members[leader]
+    let snapshots = cluster.dir.path().join(leader.to_string()).join("snapshots");
+    cluster.members[leader]
         .as_ref()
         .unwrap()
         .quorum
         .take_snapshot()
         .await;
-    trio.members[leader].as_ref().unwrap().purged_behind(30).await;
+    cluster.members[leader]
+        .as_ref()
+        .unwrap()
+        .wait_until_purged(30)
+        .await;
     assert_eq!(std::fs::read_dir(snapshots).unwrap().count(), 1);
 
-    trio.come_back(lost, "another disk").await;
+    cluster.restart(lost, "another disk").await;
 
-    let told = trio.members[lost].as_ref().unwrap().has(40).await;
-    assert!(told.replaced, "the log alone does not reach back");
-    let expected = trio.members[leader].as_ref().unwrap().has(40).await.batches;
-    assert_eq!(told.batches[..40], expected[..40]);
+    let applied = cluster.members[lost].as_ref().unwrap().wait_for_batches(40).await;
+    assert!(applied.replaced, "the log alone does not reach back");
+    let expected = cluster.members[leader]
+        .as_ref()
+        .unwrap()
+        .wait_for_batches(40)
+        .await
+        .batches;
+    assert_eq!(applied.batches[..40], expected[..40]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_restarts_from_its_snapshot_and_what_follows() {
-    let mut trio = Trio::start().await;
+    let mut cluster = TestQuorum::start().await;
     for n in 0..30 {
-        trio.commit(format!("batch {n}")).await;
+        cluster.commit(format!("batch {n}")).await;
     }
-    let (leader, _) = trio.leader().await;
-    trio.members[leader]
+    let (leader, _) = cluster.leader().await;
+    cluster.members[leader]
         .as_ref()
         .unwrap()
         .quorum
         .take_snapshot()
         .await;
-    trio.members[leader].as_ref().unwrap().purged_behind(20).await;
-    trio.commit("behind the snapshot".into()).await;
-    let expected = trio.members[leader].as_ref().unwrap().has(31).await.batches;
-    trio.leave(leader).await;
+    cluster.members[leader]
+        .as_ref()
+        .unwrap()
+        .wait_until_purged(20)
+        .await;
+    cluster.commit("behind the snapshot".into()).await;
+    let expected = cluster.members[leader]
+        .as_ref()
+        .unwrap()
+        .wait_for_batches(31)
+        .await
+        .batches;
+    cluster.stop(leader).await;
 
-    trio.come_back(leader, &format!("disk-{leader}")).await;
+    cluster.restart(leader, &format!("disk-{leader}")).await;
 
     assert_eq!(
-        trio.members[leader].as_ref().unwrap().has(31).await.batches,
+        cluster.members[leader]
+            .as_ref()
+            .unwrap()
+            .wait_for_batches(31)
+            .await
+            .batches,
         expected
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_controller_that_an_earlier_leader_left_without_its_vote_gets_it_back() {
-    let trio = Trio::start().await;
-    trio.commit("first".into()).await;
-    let (leader, _) = trio.leader().await;
+    let cluster = TestQuorum::start().await;
+    cluster.commit("first".into()).await;
+    let (leader, _) = cluster.leader().await;
     let left = u64::try_from((leader + 1) % 3).unwrap();
-    let quorum = &trio.members[leader].as_ref().unwrap().quorum;
+    let quorum = &cluster.members[leader].as_ref().unwrap().quorum;
     let only = std::collections::BTreeSet::from([left]);
     let removal = openraft::ChangeMembers::RemoveVoters(only);
     quorum.raft.change_membership(removal, true).await.unwrap();
 
     let votes = async {
         let mut ticks = tokio::time::interval(Duration::from_millis(5));
-        while quorum.members().iter().filter(|member| member.votes).count() < 3 {
+        while quorum
+            .member_statuses()
+            .iter()
+            .filter(|member| member.is_voter)
+            .count()
+            < 3
+        {
             ticks.tick().await;
         }
     };
-    tokio::time::timeout(PATIENCE, votes)
+    tokio::time::timeout(TEST_TIMEOUT, votes)
         .await
         .expect("it votes again");
 }
@@ -383,84 +419,87 @@ fn copy(from: &Path, to: &Path) {
 /// As a backup does it, or a snapshot of the machine.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_that_was_put_back_to_an_older_state_is_found_out() {
-    let mut trio = Trio::start().await;
-    trio.commit("before the copy".into()).await;
-    let (leader, _) = trio.leader().await;
+    let mut cluster = TestQuorum::start().await;
+    cluster.commit("before the copy".into()).await;
+    let (leader, _) = cluster.leader().await;
     let (at, directory) = ((leader + 1) % 3, format!("disk-{}", (leader + 1) % 3));
-    trio.leave(at).await;
+    cluster.stop(at).await;
     let (disk, older) = (
-        trio.dir.path().join(at.to_string()),
-        trio.dir.path().join("older"),
+        cluster.dir.path().join(at.to_string()),
+        cluster.dir.path().join("older"),
     );
     copy(&disk, &older);
-    trio.commit("meanwhile".into()).await;
-    trio.come_back(at, &directory).await;
-    trio.commit("behind it".into()).await;
-    trio.known_to_have_everything(at).await;
-    trio.leave(at).await;
+    cluster.commit("meanwhile".into()).await;
+    cluster.restart(at, &directory).await;
+    cluster.commit("behind it".into()).await;
+    cluster.wait_until_caught_up(at).await;
+    cluster.stop(at).await;
     std::fs::remove_dir_all(&disk).unwrap();
     copy(&older, &disk);
 
-    trio.come_back(at, &directory).await;
+    cluster.restart(at, &directory).await;
 
-    let ended = trio.members[at].as_ref().unwrap().quorum.died();
-    let why = tokio::time::timeout(PATIENCE, ended)
+    let ended = cluster.members[at].as_ref().unwrap().quorum.wait_for_failure();
+    let reason = tokio::time::timeout(TEST_TIMEOUT, ended)
         .await
         .expect("it does not go on");
-    assert!(why.contains("it was put back to an older state"), "{why}");
+    assert!(reason.contains("it was put back to an older state"), "{reason}");
 }
 
 /// Its log is that of another directory, or of a leader that went before it had everything.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_controller_that_holds_some_of_the_log_without_a_vote_gets_one() {
-    let mut trio = Trio::start().await;
-    trio.commit("first".into()).await;
-    let (leader, _) = trio.leader().await;
+    let mut cluster = TestQuorum::start().await;
+    cluster.commit("first".into()).await;
+    let (leader, _) = cluster.leader().await;
     let at = (leader + 1) % 3;
-    trio.members[at].as_ref().unwrap().has(1).await;
-    trio.leave(at).await;
-    trio.commit("second".into()).await;
+    cluster.members[at].as_ref().unwrap().wait_for_batches(1).await;
+    cluster.stop(at).await;
+    cluster.commit("second".into()).await;
 
-    trio.come_back(at, "a new id").await;
+    cluster.restart(at, "a new id").await;
 
     let votes = async {
         let mut ticks = tokio::time::interval(Duration::from_millis(5));
-        let votes = |member: &super::Member| member.votes && member.directory == "a new id";
-        while !trio.running().any(|one| one.quorum.members().iter().any(votes)) {
+        let votes = |member: &super::MemberStatus| member.is_voter && member.directory == "a new id";
+        while !cluster
+            .running()
+            .any(|one| one.quorum.member_statuses().iter().any(votes))
+        {
             ticks.tick().await;
         }
     };
-    tokio::time::timeout(PATIENCE, votes).await.expect("it votes");
+    tokio::time::timeout(TEST_TIMEOUT, votes).await.expect("it votes");
 }
 
-impl Trio {
+impl TestQuorum {
     /// Waits until a leader knows that a member holds its whole log.
-    async fn known_to_have_everything(&self, at: usize) {
+    async fn wait_until_caught_up(&self, at: usize) {
         let id = ControllerId(i32::try_from(at).unwrap());
-        let asking = async {
+        let waiting = async {
             let mut ticks = tokio::time::interval(Duration::from_millis(5));
             loop {
                 ticks.tick().await;
                 let (leader, _) = self.leader().await;
                 let quorum = &self.members[leader].as_ref().unwrap().quorum;
-                let end = quorum.standing().log_end;
+                let end = quorum.status().log_end;
                 let has_all =
-                    |member: &super::Member| member.id == id && member.progress.matched == Some(end);
-                if quorum.members().iter().any(has_all) {
+                    |member: &super::MemberStatus| member.id == id && member.progress.matched == Some(end);
+                if quorum.member_statuses().iter().any(has_all) {
                     return;
                 }
             }
         };
-        tokio::time::timeout(PATIENCE, asking)
+        tokio::time::timeout(TEST_TIMEOUT, waiting)
             .await
             .expect("it catches up");
     }
 }
 
-impl Member {
+impl TestNode {
     /// Waits until the log begins behind an index.
-    async fn purged_behind(&self, index: u64) {
-        let asking = async {
+    async fn wait_until_purged(&self, index: u64) {
+        let waiting = async {
             let mut ticks = tokio::time::interval(Duration::from_millis(5));
             while self
                 .quorum
@@ -471,7 +510,7 @@ impl Member {
                 ticks.tick().await;
             }
         };
-        tokio::time::timeout(PATIENCE, asking)
+        tokio::time::timeout(TEST_TIMEOUT, waiting)
             .await
             .expect("the log is purged behind a snapshot");
     }
@@ -480,19 +519,19 @@ impl Member {
 /// A leader that is deposed between the two entries of a change leaves two sets of voters, and each needs a majority.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_of_the_voters_that_was_left_halfway_is_finished() {
-    let trio = Trio::start().await;
-    trio.commit("first".into()).await;
-    let (leader, _) = trio.leader().await;
+    let cluster = TestQuorum::start().await;
+    cluster.commit("first".into()).await;
+    let (leader, _) = cluster.leader().await;
     let left = (leader + 1) % 3;
-    let quorum = &trio.members[leader].as_ref().unwrap().quorum;
+    let quorum = &cluster.members[leader].as_ref().unwrap().quorum;
     let removal = openraft::ChangeMembers::RemoveVoters([left as u64].into());
     let before = quorum.raft.metrics().borrow_watched().membership_config.clone();
     // The second entry is proposed by whoever waits for the first.
     assert!(futures::FutureExt::now_or_never(quorum.raft.change_membership(removal, true)).is_none());
 
-    let waiting = quorum.raft.wait(Some(PATIENCE));
-    let is_whole = |seen: &super::types::Metrics| {
-        let now = &seen.committed_membership_config;
+    let waiting = quorum.raft.wait(Some(TEST_TIMEOUT));
+    let is_whole = |raft_metrics: &super::types::RaftMetrics| {
+        let now = &raft_metrics.committed_membership_config;
         now.log_id() != before.log_id() && now.membership() == before.membership()
     };
     waiting.metrics(is_whole, "all three vote again").await.unwrap();
@@ -501,15 +540,15 @@ async fn a_change_of_the_voters_that_was_left_halfway_is_finished() {
 /// As between the end of the driver and that of the quorum, when a node stops while another leads.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_committed_after_the_driver_has_ended_is_no_fault() {
-    let mut trio = Trio::start().await;
-    let driver = trio.members[0].as_mut().unwrap().tasks.remove(0);
+    let mut cluster = TestQuorum::start().await;
+    let driver = cluster.members[0].as_mut().unwrap().tasks.remove(0);
     driver.abort();
     assert!(driver.await.is_err());
-    trio.commit("late".into()).await;
-    trio.members[1].as_ref().unwrap().has(1).await;
-    let raft = &trio.members[0].as_ref().unwrap().quorum.raft;
-    let end = trio.members[1].as_ref().unwrap().quorum.store.next_index();
-    raft.wait(Some(PATIENCE))
+    cluster.commit("late".into()).await;
+    cluster.members[1].as_ref().unwrap().wait_for_batches(1).await;
+    let raft = &cluster.members[0].as_ref().unwrap().quorum.raft;
+    let end = cluster.members[1].as_ref().unwrap().quorum.store.next_index();
+    raft.wait(Some(TEST_TIMEOUT))
         .applied_index_at_least(Some(end - 1), "it goes on")
         .await
         .unwrap();

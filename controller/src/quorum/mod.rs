@@ -57,15 +57,15 @@ mod store_tests;
 #[cfg(test)]
 mod suite_tests;
 
-pub use addressing::{Addressing, Adopt, Dial, dialling};
-pub use machine::{Capture, Committed};
-pub use member::{ENTRIES_KEPT, NotProposed, Outcome, Quorum, Timing};
-pub use opened::{Layout, Opened};
-pub use probing::{others_lead, put_back, who_answers};
-pub use readiness::Lack;
+pub use addressing::{Dialer, PeerRegistry, PersistId, network_dialer};
+pub use machine::{Committed, SnapshotCapture};
+pub use member::{ProposalFuture, ProposalRejected, RETAINED_ENTRIES, RaftNode, RaftTiming};
+pub use opened::{RaftStorage, StorageLayout};
+pub use probing::{detect_rollback, peers_have_leader, probe_directory};
+pub use readiness::NotReadyReason;
 pub use service::server;
-pub use snapshots::Dump;
-pub use standing::{Member, Progress, Role, Standing};
-pub use store::Unusable;
+pub use snapshots::SnapshotContents;
+pub use standing::{MemberStatus, QuorumStatus, RaftRole, ReplicationProgress};
+pub use store::StoreOpenError;
 pub use types::{raft_id, wire_id};
-pub use whereabouts::Contacts;
+pub use whereabouts::QuorumConfig;

@@ -29,18 +29,18 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use super::addressing::Addressing;
+use super::addressing::PeerRegistry;
 use super::append_stream::AppendStream;
 use super::seating;
-use super::snapshots::{SnapshotFile, Snapshots};
+use super::snapshots::{SnapshotFile, SnapshotStore};
 use super::types::{Peer, TypeConfig, Vote, encode_snapshot_meta, encode_vote, position};
 
 /// Largest message taken: a batch is at most 4 MiB.
 pub const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
-const SNAPSHOT_PIECE_BYTES: usize = 256 * 1024;
+const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
 /// A follower has taken an append by then, or does not keep up.
-const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
-const PATIENCE: ChannelTimeouts = ChannelTimeouts {
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
+const CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
     connect: Duration::from_millis(500),
     keep_alive: Some(Duration::from_secs(1)),
 };
@@ -53,7 +53,7 @@ pub const REAL_VOTE: u8 = 0;
 pub const PRE_VOTE: u8 = 1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Purpose {
+enum ChannelKind {
     Replication,
     Heartbeat,
     Snapshot,
@@ -61,28 +61,28 @@ enum Purpose {
 
 /// What went to other controllers, and what came back.
 #[derive(Debug, Default)]
-pub struct Traffic {
+pub struct TrafficStats {
     /// Appends, heartbeats, questions for votes, pieces of snapshots.
-    pub requests: Messages,
+    pub requests: MessageCounter,
     /// Their answers.
-    pub responses: Messages,
+    pub responses: MessageCounter,
 }
 
 /// Counts messages of one direction.
 #[derive(Debug, Default)]
-pub struct Messages {
+pub struct MessageCounter {
     count: AtomicU64,
     bytes: AtomicU64,
 }
 
-impl Messages {
-    fn note(&self, payload: &[u8]) {
+impl MessageCounter {
+    fn record(&self, payload: &[u8]) {
         self.count.fetch_add(1, Ordering::Relaxed);
         self.bytes.fetch_add(payload.len() as u64, Ordering::Relaxed);
     }
 
     /// How many there were, and the bytes of their payloads.
-    pub fn so_far(&self) -> (u64, u64) {
+    pub fn totals(&self) -> (u64, u64) {
         (
             self.count.load(Ordering::Relaxed),
             self.bytes.load(Ordering::Relaxed),
@@ -92,40 +92,44 @@ impl Messages {
 
 /// Makes connections to peers; those with one purpose to one address share a channel.
 #[derive(Clone)]
-pub struct Network {
-    addressing: Arc<Addressing>,
-    snapshots: Snapshots,
-    traffic: Arc<Traffic>,
-    channels: Arc<Mutex<HashMap<(Purpose, String), Channel>>>,
+pub struct RaftNetwork {
+    peers: Arc<PeerRegistry>,
+    snapshots: SnapshotStore,
+    traffic: Arc<TrafficStats>,
+    channels: Arc<Mutex<HashMap<(ChannelKind, String), Channel>>>,
 }
 
-impl Network {
+impl RaftNetwork {
     /// A network in the name of this node.
-    pub fn new(addressing: Arc<Addressing>, snapshots: Snapshots, traffic: Arc<Traffic>) -> Network {
-        Network {
-            addressing,
+    pub fn new(
+        peers: Arc<PeerRegistry>,
+        snapshots: SnapshotStore,
+        traffic: Arc<TrafficStats>,
+    ) -> RaftNetwork {
+        RaftNetwork {
+            peers,
             snapshots,
             traffic,
             channels: Arc::default(),
         }
     }
 
-    fn connection(&self, target: u64, peer: &Peer, purpose: Purpose) -> Connection {
-        Connection {
+    fn connection(&self, target: u64, peer: &Peer, channel_kind: ChannelKind) -> PeerClient {
+        PeerClient {
             target,
             peer: peer.clone(),
-            purpose,
+            channel_kind,
             network: self.clone(),
             stream: None,
         }
     }
 
     /// A channel that dials when it is used and again after every loss, resolving the name each time.
-    fn channel(&self, purpose: Purpose, address: &str) -> Channel {
+    fn channel(&self, channel_kind: ChannelKind, address: &str) -> Channel {
         let mut channels = self.channels.lock();
-        let dialled = || self.addressing.dial()(address, PATIENCE);
+        let dialled = || self.peers.dialer()(address, CHANNEL_TIMEOUTS);
         channels
-            .entry((purpose, address.to_owned()))
+            .entry((channel_kind, address.to_owned()))
             .or_insert_with(dialled)
             .clone()
     }
@@ -137,80 +141,80 @@ fn client(channel: Channel) -> QuorumClient<Channel> {
         .max_encoding_message_size(MESSAGE_BYTES_MAX)
 }
 
-impl RaftNetworkFactory<TypeConfig> for Network {
-    type Network = Connection;
+impl RaftNetworkFactory<TypeConfig> for RaftNetwork {
+    type Network = PeerClient;
 
-    async fn new_client(&mut self, target: u64, node: &Peer) -> Connection {
-        self.connection(target, node, Purpose::Replication)
+    async fn new_client(&mut self, target: u64, node: &Peer) -> PeerClient {
+        self.connection(target, node, ChannelKind::Replication)
     }
 
-    async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> Connection {
-        self.connection(target, node, Purpose::Heartbeat)
+    async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> PeerClient {
+        self.connection(target, node, ChannelKind::Heartbeat)
     }
 
-    async fn new_snapshot_client(&mut self, target: u64, node: &Peer) -> Connection {
-        self.connection(target, node, Purpose::Snapshot)
+    async fn new_snapshot_client(&mut self, target: u64, node: &Peer) -> PeerClient {
+        self.connection(target, node, ChannelKind::Snapshot)
     }
 }
 
 /// One peer, for one purpose.
-pub struct Connection {
+pub struct PeerClient {
     target: u64,
     peer: Peer,
-    purpose: Purpose,
-    network: Network,
+    channel_kind: ChannelKind,
+    network: RaftNetwork,
     /// None until something is to be appended, and after a failure.
     stream: Option<AppendStream>,
 }
 
-type Failure = RPCError<TypeConfig>;
+type RpcError = RPCError<TypeConfig>;
 
-impl Connection {
+impl PeerClient {
     /// To where the peer is now; the membership knows which disk is meant.
-    fn client(&self) -> Result<QuorumClient<Channel>, Failure> {
-        let id = seating::occupant(self.target).ok_or_else(|| unreachable("its seat is vacant"))?;
-        let known = self.network.addressing.whereabouts().address(id).cloned();
-        let address = known.as_deref().unwrap_or(seating::unmarked(&self.peer).0);
-        Ok(client(self.network.channel(self.purpose, address)))
+    fn client(&self) -> Result<QuorumClient<Channel>, RpcError> {
+        let id = seating::controller_id_of(self.target).ok_or_else(|| unreachable("its seat is vacant"))?;
+        let known = self.network.peers.address_book().address(id).cloned();
+        let address = known.as_deref().unwrap_or(seating::split_address(&self.peer).0);
+        Ok(client(self.network.channel(self.channel_kind, address)))
     }
 
-    fn addressed<T: Serialize>(&self, tag: Option<u8>, message: &T) -> Result<Addressed, Failure> {
+    fn encode_request<T: Serialize>(&self, tag: Option<u8>, message: &T) -> Result<Addressed, RpcError> {
         let mut payload: Vec<u8> = tag.into_iter().collect();
-        payload.extend(postcard::to_allocvec(message).map_err(|error| broken(&error))?);
-        self.network.traffic.requests.note(&payload);
+        payload.extend(postcard::to_allocvec(message).map_err(|error| network_error(&error))?);
+        self.network.traffic.requests.record(&payload);
         Ok(self
             .network
-            .addressing
-            .address(self.target, &self.peer.directory, payload))
+            .peers
+            .envelope(self.target, &self.peer.directory, payload))
     }
 
-    fn payload<T: DeserializeOwned>(&self, answer: Answer) -> Result<T, Failure> {
-        self.network.traffic.responses.note(&answer.payload);
-        if let Some(why) = answer.misdirected {
-            return Err(unreachable(&why));
+    fn decode_response<T: DeserializeOwned>(&self, response: Answer) -> Result<T, RpcError> {
+        self.network.traffic.responses.record(&response.payload);
+        if let Some(reason) = response.misdirected {
+            return Err(unreachable(&reason));
         }
-        postcard::from_bytes(&answer.payload).map_err(|error| broken(&error))
+        postcard::from_bytes(&response.payload).map_err(|error| network_error(&error))
     }
 
     /// A call came to nothing.
-    fn lost(&self, status: &Status) -> Failure {
-        self.network.addressing.note_lost(&self.target, status);
+    fn call_failed(&self, status: &Status) -> RpcError {
+        self.network.peers.report_failure(&self.target, status);
         unreachable(&status.to_string())
     }
 
-    async fn append(&mut self, rpc: &AppendEntriesRequest<TypeConfig>) -> Result<Answer, Failure> {
+    async fn append(&mut self, rpc: &AppendEntriesRequest<TypeConfig>) -> Result<Answer, RpcError> {
         let stream = match self.stream.take() {
             Some(open) => open,
             None => AppendStream::open(self.client()?),
         };
-        let message = self.addressed(None, rpc)?;
+        let message = self.encode_request(None, rpc)?;
         let stream = self.stream.insert(stream);
         // The library's own limit, one heartbeat, would cut off a large message to a loaded machine for ever.
-        let asked = tokio::time::timeout(ANSWER_TIMEOUT, stream.ask(message)).await;
-        let asked = asked.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer in time")));
-        asked.map_err(|status| {
+        let result = tokio::time::timeout(RESPONSE_TIMEOUT, stream.call(message)).await;
+        let result = result.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer in time")));
+        result.map_err(|status| {
             self.stream = None;
-            self.lost(&status)
+            self.call_failed(&status)
         })
     }
 
@@ -218,50 +222,50 @@ impl Connection {
         &self,
         vote: Vote,
         snapshot: openraft::alias::SnapshotOf<TypeConfig, SnapshotFile>,
-    ) -> Result<SnapshotResponse<TypeConfig>, Failure> {
-        let mut description = encode_vote(&vote).to_vec();
-        description.extend_from_slice(&encode_snapshot_meta(&snapshot.meta));
-        let description = self
+    ) -> Result<SnapshotResponse<TypeConfig>, RpcError> {
+        let mut header = encode_vote(&vote).to_vec();
+        header.extend_from_slice(&encode_snapshot_meta(&snapshot.meta));
+        let header = self
             .network
-            .addressing
-            .address(self.target, &self.peer.directory, description);
-        let (pieces, outbound) = mpsc::channel(4);
+            .peers
+            .envelope(self.target, &self.peer.directory, header);
+        let (chunks, outbound) = mpsc::channel(4);
         let mut client = self.client()?;
         let first = SnapshotChunk {
-            description: Some(description),
+            description: Some(header),
             bytes: bytes::Bytes::new(),
         };
-        let sending = send_pieces(self.network.snapshots.clone(), snapshot.snapshot, first, pieces);
+        let sending = send_chunks(self.network.snapshots.clone(), snapshot.snapshot, first, chunks);
         let traffic = self.network.traffic.clone();
         let outbound =
-            ReceiverStream::new(outbound).inspect(move |piece| traffic.requests.note(&piece.bytes));
-        let answering = client.install(outbound);
-        let (sent, answer) = tokio::join!(sending, answering);
-        let answer = answer.map_err(|status| self.lost(&status))?;
-        sent.map_err(|error| broken(&error))?;
-        self.payload(answer.into_inner())
+            ReceiverStream::new(outbound).inspect(move |chunk| traffic.requests.record(&chunk.bytes));
+        let install = client.install(outbound);
+        let (sent, response) = tokio::join!(sending, install);
+        let response = response.map_err(|status| self.call_failed(&status))?;
+        sent.map_err(|error| network_error(&error))?;
+        self.decode_response(response.into_inner())
     }
 }
 
 /// Sends a file in pieces; ends early when the receiver has gone.
-async fn send_pieces(
-    snapshots: Snapshots,
+async fn send_chunks(
+    snapshots: SnapshotStore,
     snapshot: SnapshotFile,
     first: SnapshotChunk,
-    pieces: mpsc::Sender<SnapshotChunk>,
+    chunks: mpsc::Sender<SnapshotChunk>,
 ) -> std::io::Result<()> {
     let mut at = 0;
     let mut next = Some(first);
     let disk = snapshots.disk().clone();
     let opening = move || disk.open(&snapshot.path, host::OpenMode::Read);
     let file = snapshots.blocking(opening).await?;
-    while let Some(piece) = next {
-        if pieces.send(piece).await.is_err() {
+    while let Some(chunk) = next {
+        if chunks.send(chunk).await.is_err() {
             return Ok(());
         }
         let file = file.clone();
         let reading = move || {
-            let mut bytes = vec![0; SNAPSHOT_PIECE_BYTES];
+            let mut bytes = vec![0; SNAPSHOT_CHUNK_BYTES];
             let count = file.read_at(&mut bytes, at)?;
             bytes.truncate(count);
             Ok(bytes)
@@ -276,35 +280,37 @@ async fn send_pieces(
     Ok(())
 }
 
-impl RaftNetworkV2<TypeConfig> for Connection {
+impl RaftNetworkV2<TypeConfig> for PeerClient {
     type SnapshotData = SnapshotFile;
 
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, Failure> {
-        let answer = self.append(&rpc).await?;
+    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+        let response = self.append(&rpc).await?;
         // Somebody else may have its old address by now.
-        let answered = self.payload(answer).inspect_err(|_| self.stream = None)?;
-        self.note_acknowledged(&rpc, &answered);
-        Ok(answered)
+        let result = self
+            .decode_response(response)
+            .inspect_err(|_| self.stream = None)?;
+        self.record_acknowledged(&rpc, &result);
+        Ok(result)
     }
 
     async fn vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, Failure> {
-        self.ask_for_vote(REAL_VOTE, &rpc, &option).await
+    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        self.request_vote(REAL_VOTE, &rpc, &option).await
     }
 
     async fn pre_vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, Failure> {
-        self.ask_for_vote(PRE_VOTE, &rpc, &option).await
+    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        self.request_vote(PRE_VOTE, &rpc, &option).await
     }
 
     async fn full_snapshot(
@@ -317,7 +323,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
             sent = tokio::time::timeout(SNAPSHOT_TIMEOUT, self.send_snapshot(vote, snapshot)) => match sent {
-                Ok(answered) => answered.map_err(StreamingError::from),
+                Ok(response) => response.map_err(StreamingError::from),
                 Err(_) => Err(unreachable("the snapshot was not taken in time").into()),
             },
         }
@@ -327,25 +333,25 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         req: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<TransferLeaderResponse<TypeConfig>, Failure> {
-        let message = self.addressed(None, &req)?;
+    ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
+        let message = self.encode_request(None, &req)?;
         let mut client = self.client()?;
-        let answer = tokio::time::timeout(option.soft_ttl(), client.transfer(message)).await;
-        let answer = answer.map_err(|_| unreachable("no answer in time"))?;
-        let answer = answer.map_err(|status| self.lost(&status))?;
-        self.payload(answer.into_inner())
+        let response = tokio::time::timeout(option.soft_ttl(), client.transfer(message)).await;
+        let response = response.map_err(|_| unreachable("no answer in time"))?;
+        let response = response.map_err(|status| self.call_failed(&status))?;
+        self.decode_response(response.into_inner())
     }
 }
 
-impl Connection {
+impl PeerClient {
     /// Remembers what the target now holds for good.
-    fn note_acknowledged(
+    fn record_acknowledged(
         &self,
         rpc: &AppendEntriesRequest<TypeConfig>,
-        answered: &AppendEntriesResponse<TypeConfig>,
+        response: &AppendEntriesResponse<TypeConfig>,
     ) {
         let sent = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
-        let matched = match answered {
+        let matched = match response {
             AppendEntriesResponse::Success => sent,
             AppendEntriesResponse::PartialSuccess(matched) => *matched,
             AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_) => None,
@@ -358,30 +364,30 @@ impl Connection {
                 committed_end: log_end.min(position(rpc.leader_commit)),
             };
             self.network
-                .addressing
-                .note_acknowledged(self.target, &self.peer.directory, acknowledged);
+                .peers
+                .record_acknowledged(self.target, &self.peer.directory, acknowledged);
         }
     }
 
-    async fn ask_for_vote(
+    async fn request_vote(
         &mut self,
         kind: u8,
         rpc: &VoteRequest<TypeConfig>,
         option: &RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, Failure> {
-        let message = self.addressed(Some(kind), rpc)?;
+    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        let message = self.encode_request(Some(kind), rpc)?;
         let mut client = self.client()?;
-        let answer = tokio::time::timeout(option.soft_ttl(), client.vote(message)).await;
-        let answer = answer.map_err(|_| unreachable("no answer in time"))?;
-        let answer = answer.map_err(|status| self.lost(&status))?;
-        self.payload(answer.into_inner())
+        let response = tokio::time::timeout(option.soft_ttl(), client.vote(message)).await;
+        let response = response.map_err(|_| unreachable("no answer in time"))?;
+        let response = response.map_err(|status| self.call_failed(&status))?;
+        self.decode_response(response.into_inner())
     }
 }
 
-fn unreachable(why: &str) -> Failure {
-    RPCError::Unreachable(Unreachable::from_string(why))
+fn unreachable(reason: &str) -> RpcError {
+    RPCError::Unreachable(Unreachable::from_string(reason))
 }
 
-fn broken(error: &impl std::fmt::Display) -> Failure {
+fn network_error(error: &impl std::fmt::Display) -> RpcError {
     RPCError::Network(NetworkError::from_string(error))
 }

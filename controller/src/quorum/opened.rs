@@ -8,21 +8,21 @@ use std::time::Duration;
 use host::Disk;
 
 use super::mem_backend::MemMedium;
-use super::reserve::Reserve;
+use super::reserve::DiskReserve;
 use super::sled_backend::SledBackend;
-use super::snapshots::{DiskWork, Newest, Snapshots};
-use super::store::{LogStore, Unusable};
-use super::trouble::{may_pass, next_step, on_own_files};
-use super::writer::Writer;
+use super::snapshots::{BlockingMode, LoadedSnapshot, SnapshotStore};
+use super::store::{LogStore, StoreOpenError};
+use super::trouble::{classify_io_error, is_transient, operator_hint};
+use super::writer::StoreWriter;
 
 /// Pause between two attempts at what the machine lacked something for.
-const ATTEMPT_PAUSE: Duration = Duration::from_secs(1);
+const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 /// Who waits long is told of again after so many.
-const ATTEMPTS_UNTOLD: u32 = 30;
+const ATTEMPTS_PER_WARNING: u32 = 30;
 
 /// The files of the quorum.
 #[derive(Clone, Debug)]
-pub struct Layout {
+pub struct StorageLayout {
     /// The store.
     pub store: PathBuf,
     /// The floor under it.
@@ -31,16 +31,16 @@ pub struct Layout {
     pub snapshots: PathBuf,
 }
 
-impl Layout {
+impl StorageLayout {
     /// The room that is kept for them, beside the floor.
-    fn reserve(&self, disk: &Arc<dyn Disk>) -> Reserve {
-        Reserve::of(disk.clone(), self.floor.parent().unwrap_or(Path::new(".")))
+    fn reserve(&self, disk: &Arc<dyn Disk>) -> DiskReserve {
+        DiskReserve::new(disk.clone(), self.floor.parent().unwrap_or(Path::new(".")))
     }
 
     /// Everything below one folder, for drills.
     #[must_use]
-    pub fn below(dir: &Path) -> Layout {
-        Layout {
+    pub fn in_dir(dir: &Path) -> StorageLayout {
+        StorageLayout {
             store: dir.join("raft"),
             floor: dir.join("floor"),
             snapshots: dir.join("snapshots"),
@@ -49,91 +49,96 @@ impl Layout {
 }
 
 /// Store and snapshots, found to be whole.
-pub struct Opened {
+pub struct RaftStorage {
     pub(super) store: LogStore,
-    pub(super) snapshots: Snapshots,
-    pub(super) newest: Option<Newest>,
+    pub(super) snapshots: SnapshotStore,
+    pub(super) latest_snapshot: Option<LoadedSnapshot>,
 }
 
-impl Opened {
+impl RaftStorage {
     /// Opens the log on sled, and the snapshots.
     ///
     /// # Errors
-    /// [`Unusable`] when they may not be started on; nothing was changed then.
-    pub fn at(disk: &Arc<dyn Disk>, layout: &Layout) -> Result<Opened, Unusable> {
+    /// [`StoreOpenError`] when they may not be started on; nothing was changed then.
+    pub fn open(disk: &Arc<dyn Disk>, layout: &StorageLayout) -> Result<RaftStorage, StoreOpenError> {
         let store = open_log(disk, layout)?;
-        let snapshots = Snapshots::open(disk.clone(), &layout.snapshots, DiskWork::Threads)?;
-        Opened::whole(store, snapshots)
+        let snapshots = SnapshotStore::open(disk.clone(), &layout.snapshots, BlockingMode::Threads)?;
+        RaftStorage::from_parts(store, snapshots)
     }
 
-    /// As [`Opened::at`], once the machine gives what that takes: a full disk, or want of descriptors or memory, is waited
+    /// As [`RaftStorage::open`], once the machine gives what that takes: a full disk, or want of descriptors or memory, is waited
     /// for.
     ///
     /// # Errors
-    /// As [`Opened::at`].
-    pub async fn once_possible(disk: &Arc<dyn Disk>, layout: &Layout) -> Result<Opened, Unusable> {
-        waited_for(|| Opened::at(disk, layout)).await
+    /// As [`RaftStorage::open`].
+    pub async fn open_with_retry(
+        disk: &Arc<dyn Disk>,
+        layout: &StorageLayout,
+    ) -> Result<RaftStorage, StoreOpenError> {
+        retry_transient(|| RaftStorage::open(disk, layout)).await
     }
 
     /// Opens the log on a store in memory, whose every commit takes a `latency` of the runtime's time, and the
     /// snapshots: without any thread, for simulations.
     ///
     /// # Errors
-    /// As [`Opened::at`].
+    /// As [`RaftStorage::open`].
     pub fn in_memory(
         medium: &MemMedium,
         disk: &Arc<dyn Disk>,
-        layout: &Layout,
+        layout: &StorageLayout,
         latency: impl FnMut() -> Duration + Send + 'static,
-    ) -> Result<Opened, Unusable> {
+    ) -> Result<RaftStorage, StoreOpenError> {
         if let Some(dir) = layout.floor.parent() {
             disk.create_dir_all(dir)?;
         }
-        let task = |backend, floor, contents| Ok(Writer::start_task(backend, floor, contents, latency));
-        let store = LogStore::open_behind(medium.open(), disk.as_ref(), &layout.floor, task)?;
-        let snapshots = Snapshots::open(disk.clone(), &layout.snapshots, DiskWork::InPlace)?;
-        Opened::whole(store, snapshots)
+        let task = |backend, floor, contents| Ok(StoreWriter::start_task(backend, floor, contents, latency));
+        let store = LogStore::open_with_writer(medium.open(), disk.as_ref(), &layout.floor, task)?;
+        let snapshots = SnapshotStore::open(disk.clone(), &layout.snapshots, BlockingMode::Inline)?;
+        RaftStorage::from_parts(store, snapshots)
     }
 
-    fn whole(store: LogStore, snapshots: Snapshots) -> Result<Opened, Unusable> {
-        let newest = snapshots.newest()?;
+    fn from_parts(store: LogStore, snapshots: SnapshotStore) -> Result<RaftStorage, StoreOpenError> {
+        let newest = snapshots.load_latest()?;
         let end = newest.as_ref().and_then(|(meta, ..)| meta.last_log_id);
         if end < store.purged() {
-            return Err(Unusable::Damaged(
+            return Err(StoreOpenError::Corrupt(
                 "the log begins behind the newest snapshot that can be read".into(),
             ));
         }
-        Ok(Opened {
+        Ok(RaftStorage {
             store,
             snapshots,
-            newest,
+            latest_snapshot: newest,
         })
     }
 }
 
-async fn waited_for<T>(mut open: impl FnMut() -> Result<T, Unusable>) -> Result<T, Unusable> {
+async fn retry_transient<T>(
+    mut open: impl FnMut() -> Result<T, StoreOpenError>,
+) -> Result<T, StoreOpenError> {
     let mut attempts = 0_u32;
     loop {
         let fault = match open() {
-            Err(Unusable::Fault(fault)) if may_pass(&fault) => fault,
+            Err(StoreOpenError::Io(fault)) if is_transient(&fault) => fault,
             done => return done,
         };
-        if attempts.is_multiple_of(ATTEMPTS_UNTOLD) {
-            let next_step = next_step(&fault);
+        if attempts.is_multiple_of(ATTEMPTS_PER_WARNING) {
+            let next_step = operator_hint(&fault);
             tracing::warn!(%fault, next_step, "the metadata log cannot be opened for now, this node waits");
         }
         attempts += 1;
-        tokio::time::sleep(ATTEMPT_PAUSE).await;
+        tokio::time::sleep(RETRY_BACKOFF).await;
     }
 }
 
 /// Opens the log on sled. What it holds is on the disk then, whatever an earlier process was told about that.
 ///
 /// # Errors
-/// [`Unusable`] when it may not be started on; nothing that it says was changed then.
-pub(super) fn open_log(disk: &Arc<dyn Disk>, layout: &Layout) -> Result<LogStore, Unusable> {
+/// [`StoreOpenError`] when it may not be started on; nothing that it says was changed then.
+pub(super) fn open_log(disk: &Arc<dyn Disk>, layout: &StorageLayout) -> Result<LogStore, StoreOpenError> {
     if let Some(dir) = layout.store.parent() {
-        disk.create_dir_all(dir).map_err(on_own_files)?;
+        disk.create_dir_all(dir).map_err(classify_io_error)?;
     }
     let backend = SledBackend::open(disk, &layout.store, layout.reserve(disk))?;
     LogStore::open(backend, disk.as_ref(), &layout.floor)
@@ -147,19 +152,19 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_start_waits_for_what_may_pass_and_for_nothing_else() {
-        let mut answers = [
+        let mut responses = [
             ErrorKind::StorageFull,
             ErrorKind::OutOfMemory,
             ErrorKind::PermissionDenied,
         ]
         .into_iter();
-        let opened: Result<(), Unusable> = waited_for(|| {
-            let kind = answers.next().unwrap_or(ErrorKind::Other);
-            Err(Unusable::Fault(io::Error::from(kind)))
+        let storage: Result<(), StoreOpenError> = retry_transient(|| {
+            let kind = responses.next().unwrap_or(ErrorKind::Other);
+            Err(StoreOpenError::Io(io::Error::from(kind)))
         })
         .await;
 
-        let refused = opened.err().map(|why| why.to_string()).unwrap_or_default();
+        let refused = storage.err().map(|reason| reason.to_string()).unwrap_or_default();
         assert!(refused.contains("the right to read and write it"), "{refused}");
     }
 }

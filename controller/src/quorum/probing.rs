@@ -15,12 +15,12 @@ use millrace_proto::{convert, v1};
 use net::ChannelTimeouts;
 use tonic::Status;
 
-use super::addressing::{Addressing, Dial};
-use super::opened::Opened;
+use super::addressing::{Dialer, PeerRegistry};
+use super::opened::RaftStorage;
 
-const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
-const PATIENCE: ChannelTimeouts = ChannelTimeouts {
-    connect: ANSWER_TIMEOUT,
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
+const CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
+    connect: RESPONSE_TIMEOUT,
     keep_alive: None,
 };
 /// How often one that does not answer is asked whether it knows better.
@@ -28,7 +28,7 @@ const ATTEMPTS: usize = 3;
 
 /// A controller that has answered.
 #[derive(Clone, Debug)]
-pub struct Found {
+pub struct ProbeResult {
     /// Where.
     pub address: String,
     /// What.
@@ -37,36 +37,37 @@ pub struct Found {
 
 /// Whether some controller leads a majority that this node is no part of: only then may it set a damaged store aside and start
 /// over.
-pub async fn others_lead(addressing: &Addressing) -> bool {
-    ask_servers(addressing).await;
-    let others = addressing.whereabouts().others();
-    let leads =
-        |(_, found): (_, Option<Found>)| async { found.is_some_and(|found| found.reply.leads_live_quorum) };
-    look_for_all(addressing, others).any(leads).await
+pub async fn peers_have_leader(peers: &PeerRegistry) -> bool {
+    probe_bootstrap_servers(peers).await;
+    let others = peers.address_book().others();
+    let leads = |(_, probe): (_, Option<ProbeResult>)| async {
+        probe.is_some_and(|probe| probe.reply.leads_live_quorum)
+    };
+    locate_all(peers, others).any(leads).await
 }
 
 /// Why the directory of a controller that begins is an older state of itself, if another controller knows that it is.
-pub async fn put_back(addressing: &Addressing, opened: &Opened) -> Option<String> {
-    if opened.is_pristine() {
+pub async fn detect_rollback(peers: &PeerRegistry, storage: &RaftStorage) -> Option<String> {
+    if storage.is_uninitialized() {
         return None;
     }
-    let held = opened.held();
-    addressing.whereabouts().seat(opened.seats());
-    ask_servers(addressing).await;
-    let mut answered = BTreeSet::new();
+    let current = storage.log_state();
+    peers.address_book().set_members(storage.members());
+    probe_bootstrap_servers(peers).await;
+    let mut responded = BTreeSet::new();
     // Who does not listen is known at once; a busy machine may take longer than one answer does.
     for _ in 0..ATTEMPTS {
-        let silent = &addressing.whereabouts().others() - &answered;
-        let mut asked = look_for_all(addressing, silent);
-        while let Some((id, found)) = asked.next().await {
-            let Some(found) = found else { continue };
-            answered.insert(id);
-            if let Some(why) = found
+        let unresponsive = &peers.address_book().others() - &responded;
+        let mut probes = locate_all(peers, unresponsive);
+        while let Some((id, probe)) = probes.next().await {
+            let Some(probe) = probe else { continue };
+            responded.insert(id);
+            if let Some(reason) = probe
                 .reply
                 .acknowledged
-                .and_then(|known| held.falls_short_of(&known))
+                .and_then(|address_book| current.rollback_reason(&address_book))
             {
-                return Some(why);
+                return Some(reason);
             }
         }
     }
@@ -74,104 +75,108 @@ pub async fn put_back(addressing: &Addressing, opened: &Opened) -> Option<String
 }
 
 /// The directory of the process that answers at an address as controller `me`, if one does.
-pub async fn who_answers(dial: &Dial, me: ControllerId, address: &str) -> Option<String> {
+pub async fn probe_directory(dial: &Dialer, me: ControllerId, address: &str) -> Option<String> {
     let anonymous = v1::ProbeRequest {
         sender: me.0,
         ..v1::ProbeRequest::default()
     };
-    let reply = ask(anonymous, dial, address).await.ok()?;
+    let reply = send_probe(anonymous, dial, address).await.ok()?;
     (reply.id == me.0).then_some(reply.directory)
 }
 
 /// Asks every other bootstrap server who it is and whom it knows.
-pub async fn ask_servers(addressing: &Addressing) -> Vec<Option<Found>> {
-    let servers = addressing.contacts().other_servers();
-    join_all(servers.map(|server| probe(addressing, None, server))).await
+pub async fn probe_bootstrap_servers(peers: &PeerRegistry) -> Vec<Option<ProbeResult>> {
+    let servers = peers.quorum_config().other_bootstrap_servers();
+    join_all(servers.map(|server| probe(peers, None, server))).await
 }
 
 /// Looks for these controllers all at once; each is told as soon as it is found, or not.
-pub fn look_for_all(
-    addressing: &Addressing,
+pub fn locate_all(
+    peers: &PeerRegistry,
     ids: BTreeSet<ControllerId>,
-) -> impl Stream<Item = (ControllerId, Option<Found>)> + Unpin {
-    let look = |id| async move { (id, look_for(addressing, id).await) };
-    ids.into_iter().map(look).collect::<FuturesUnordered<_>>()
+) -> impl Stream<Item = (ControllerId, Option<ProbeResult>)> + Unpin {
+    let locate_one = |id| async move { (id, locate(peers, id).await) };
+    ids.into_iter().map(locate_one).collect::<FuturesUnordered<_>>()
 }
 
 /// Asks wherever a controller may be. Of several that answer under its id it is the one that has the seat; of several ways to
 /// it the configured one, else the one that it names itself.
-async fn look_for(addressing: &Addressing, id: ControllerId) -> Option<Found> {
-    let places: BTreeSet<String> = addressing.whereabouts().places(id).cloned().collect();
-    let answers = join_all(places.iter().map(|place| probe(addressing, Some(id), place))).await;
-    let answers: Vec<Found> = answers
+async fn locate(peers: &PeerRegistry, id: ControllerId) -> Option<ProbeResult> {
+    let addresses: BTreeSet<String> = peers.address_book().addresses(id).cloned().collect();
+    let responses = join_all(addresses.iter().map(|address| probe(peers, Some(id), address))).await;
+    let responses: Vec<ProbeResult> = responses
         .into_iter()
         .flatten()
-        .filter(|found| found.reply.id == id.0)
+        .filter(|probed| probed.reply.id == id.0)
         .collect();
-    let mut known = addressing.whereabouts();
-    for place in places {
-        if !answers.iter().any(|found| found.address == place) {
-            known.miss(id, place);
+    let mut address_book = peers.address_book();
+    for address in addresses {
+        if !responses.iter().any(|probed| probed.address == address) {
+            address_book.forget_address(id, address);
         }
     }
-    let is_seated = |found: &Found| {
-        known
-            .seat_of(id)
-            .is_none_or(|seat| seat.directory == found.reply.directory)
+    let matches_member = |probed: &ProbeResult| {
+        address_book
+            .member(id)
+            .is_none_or(|member| member.directory == probed.reply.directory)
     };
-    let best = answers.into_iter().max_by_key(|found| {
-        let is_listed = addressing.contacts().listed.get(&id) == Some(&found.address);
-        let belongs = addressing.may_belong(&found.reply.cluster_id);
+    let best = responses.into_iter().max_by_key(|probed| {
+        let is_listed = peers.quorum_config().static_voters.get(&id) == Some(&probed.address);
+        let belongs = peers.accepts_cluster_id(&probed.reply.cluster_id);
         (
             belongs,
-            is_seated(found),
+            matches_member(probed),
             is_listed,
-            found.address == found.reply.address,
+            probed.address == probed.reply.address,
         )
     })?;
-    if is_seated(&best) {
-        known.find(id, best.address.clone());
+    if matches_member(&best) {
+        address_book.confirm_address(id, best.address.clone());
     }
     Some(best)
 }
 
 /// Asks at an address, and takes note of whom the answer names. That this node is not let in is told: one that begins may never
 /// come further than to ask.
-async fn probe(addressing: &Addressing, expected: Option<ControllerId>, address: &str) -> Option<Found> {
+async fn probe(peers: &PeerRegistry, expected: Option<ControllerId>, address: &str) -> Option<ProbeResult> {
     let request = v1::ProbeRequest {
-        cluster_id: addressing.cluster_id().unwrap_or_default(),
-        sender: addressing.controller_id().0,
-        directory: addressing.directory().to_owned(),
-        address: addressing.contacts().own.clone(),
+        cluster_id: peers.cluster_id().unwrap_or_default(),
+        sender: peers.controller_id().0,
+        directory: peers.directory().to_owned(),
+        address: peers.quorum_config().advertised_address.clone(),
         features: convert::supported_features(),
     };
-    let answered = ask(request, addressing.dial(), address).await;
+    let responded = send_probe(request, peers.dialer(), address).await;
     let name = expected.map_or_else(|| address.to_owned(), |id| id.to_string());
-    let reply = answered
-        .map_err(|status| addressing.note_lost(&name, &status))
+    let reply = responded
+        .map_err(|status| peers.report_failure(&name, &status))
         .ok()?;
-    if addressing.may_belong(&reply.cluster_id) {
-        let mut known = addressing.whereabouts();
-        known.hear_release(
+    if peers.accepts_cluster_id(&reply.cluster_id) {
+        let mut address_book = peers.address_book();
+        address_book.set_supported_features(
             ControllerId(reply.id),
             convert::controller_features(&reply.features),
         );
         // A bootstrap server's name may stand for several controllers.
         let own = Some(reply.address.as_str()).filter(|own| !own.is_empty());
         if expected.is_none() {
-            known.hear(ControllerId(reply.id), own.unwrap_or(address));
+            address_book.learn(ControllerId(reply.id), own.unwrap_or(address));
         }
         for voter in reply.voters.iter().filter(|voter| voter.id != reply.id) {
-            known.overhear(ControllerId(voter.id), &voter.address);
+            address_book.learn_indirectly(ControllerId(voter.id), &voter.address);
         }
     }
     let address = address.to_owned();
-    Some(Found { address, reply })
+    Some(ProbeResult { address, reply })
 }
 
-async fn ask(request: v1::ProbeRequest, dial: &Dial, address: &str) -> Result<v1::ProbeReply, Status> {
-    let mut client = QuorumClient::new(dial(address, PATIENCE));
-    let answered = tokio::time::timeout(ANSWER_TIMEOUT, client.probe(request)).await;
+async fn send_probe(
+    request: v1::ProbeRequest,
+    dial: &Dialer,
+    address: &str,
+) -> Result<v1::ProbeReply, Status> {
+    let mut client = QuorumClient::new(dial(address, CHANNEL_TIMEOUTS));
+    let responded = tokio::time::timeout(RESPONSE_TIMEOUT, client.probe(request)).await;
     let late = |_| Status::deadline_exceeded("no answer");
-    Ok(answered.map_err(late)??.into_inner())
+    Ok(responded.map_err(late)??.into_inner())
 }

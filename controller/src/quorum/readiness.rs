@@ -9,45 +9,45 @@ use openraft::ServerState;
 use openraft::async_runtime::{Instant, WatchReceiver};
 use openraft::type_config::TypeConfigExt;
 
-use super::member::Quorum;
+use super::member::RaftNode;
 use super::types::{StoredMembership, TypeConfig};
 
 /// A follower that has not had everything for so long is behind. Leaders speak several times a second.
-const BEHIND_AFTER: Duration = Duration::from_secs(3);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// What a member lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lack {
+pub enum NotReadyReason {
     /// No committed membership gives this directory a whole vote.
-    Vote,
+    NotVoter,
     /// It does not hold what is committed.
-    Log,
+    NotCaughtUp,
 }
 
-impl Quorum {
+impl RaftNode {
     /// What keeps the others from counting on this member, if anything does.
-    pub fn lack(&self) -> Option<Lack> {
+    pub fn not_ready_reason(&self) -> Option<NotReadyReason> {
         let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
-        let votes = |stored| votes_in(stored, self.addressing.me(), self.addressing.directory());
-        if !(votes(&seen.committed_membership_config) && votes(&seen.membership_config)) {
-            return Some(Lack::Vote);
+        let raft_metrics = metrics.borrow_watched();
+        let votes = |stored| is_voter_in(stored, self.peers.me(), self.peers.directory());
+        if !(votes(&raft_metrics.committed_membership_config) && votes(&raft_metrics.membership_config)) {
+            return Some(NotReadyReason::NotVoter);
         }
-        let is_filled = self
-            .filled_at
+        let is_caught_up = self
+            .last_caught_up
             .lock()
-            .is_some_and(|at| at.elapsed() < BEHIND_AFTER);
-        (seen.state != ServerState::Leader && !is_filled).then_some(Lack::Log)
+            .is_some_and(|at| at.elapsed() < CATCH_UP_TIMEOUT);
+        (raft_metrics.state != ServerState::Leader && !is_caught_up).then_some(NotReadyReason::NotCaughtUp)
     }
 
     /// A leader found everything here that it has committed.
-    pub(super) fn note_filled(&self) {
-        *self.filled_at.lock() = Some(TypeConfig::now());
+    pub(super) fn record_caught_up(&self) {
+        *self.last_caught_up.lock() = Some(TypeConfig::now());
     }
 }
 
 /// Halfway through a change both the old and the new voters need a majority: who is only among the new stands in for nobody.
-fn votes_in(stored: &StoredMembership, id: u64, directory: &str) -> bool {
+fn is_voter_in(stored: &StoredMembership, id: u64, directory: &str) -> bool {
     let membership = stored.membership();
     membership
         .get_node(&id)
@@ -79,15 +79,15 @@ mod tests {
 
     #[test]
     fn a_new_disk_has_its_vote_at_the_last_step_and_the_others_keep_theirs() {
-        assert!(!votes_in(&StoredMembership::default(), 3, "disk-3"));
+        assert!(!is_voter_in(&StoredMembership::default(), 3, "disk-3"));
         assert!(
-            !votes_in(&membership(&[&[1, 2, 3]]), 3, "new"),
+            !is_voter_in(&membership(&[&[1, 2, 3]]), 3, "new"),
             "that was another disk"
         );
         for on_the_way in [membership(&[&[1, 2]]), membership(&[&[1, 2], &[1, 2, 3]])] {
-            assert!(!votes_in(&on_the_way, 3, "disk-3"));
-            assert!(votes_in(&on_the_way, 2, "disk-2"));
+            assert!(!is_voter_in(&on_the_way, 3, "disk-3"));
+            assert!(is_voter_in(&on_the_way, 2, "disk-2"));
         }
-        assert!(votes_in(&membership(&[&[1, 2, 3]]), 3, "disk-3"));
+        assert!(is_voter_in(&membership(&[&[1, 2, 3]]), 3, "disk-3"));
     }
 }

@@ -15,9 +15,9 @@ use openraft::entry::RaftEntry;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use openraft::{EntryPayload, Membership};
 
-use super::member::Quorum;
-use super::probing::look_for_all;
-use super::seating::{membership_of, seats_in};
+use super::member::RaftNode;
+use super::probing::locate_all;
+use super::seating::{decode_members, encode_membership};
 use super::types::{CommittedLeader, Entry, LogId, Peer, Vote, position, raft_id, wire_id};
 
 /// The lost majority may have gone on for some terms without this member. None of them is used again, so that brokers can tell
@@ -25,88 +25,90 @@ use super::types::{CommittedLeader, Entry, LogId, Peer, Vote, position, raft_id,
 const TERMS_SKIPPED: u64 = 1_000;
 
 /// What every controller says of itself that has a vote or is to get one.
-type Answers = BTreeMap<u64, v1::ProbeReply>;
+type ProbeReplies = BTreeMap<u64, v1::ProbeReply>;
 
-impl Quorum {
+impl RaftNode {
     /// Goes on with this member's log, or with `execute` false only says that it would.
     ///
     /// # Errors
     /// Why not, for the operator.
     pub(super) async fn recover(&self, execute: bool) -> Result<v1::RecoverReply, String> {
-        if self.store.is_pristine() {
+        if self.store.is_uninitialized() {
             return Err("it holds nothing".into());
         }
         let own = self
-            .addressing
-            .whereabouts()
-            .seat_of(self.addressing.controller_id())
+            .peers
+            .address_book()
+            .member(self.peers.controller_id())
             .cloned();
-        if own.is_some_and(|seat| seat.desired_role == DesiredRole::Removed && !seat.is_or_will_be_voter()) {
+        if own.is_some_and(|member| {
+            member.desired_role == DesiredRole::Removed && !member.is_or_will_be_voter()
+        }) {
             return Err("it was removed".into());
         }
-        let answers = self.ask_everybody().await?;
+        let replies = self.probe_all_voters().await?;
         let known = self.raft.metrics().borrow_watched().membership_config.clone();
-        let lost = lost_voters(self.addressing.me(), known.membership(), &answers)?;
+        let lost = lost_voters(self.peers.me(), known.membership(), &replies)?;
         if execute {
-            self.seat(seats_in(known.membership()), &answers, lost[0]).await?;
+            self.force_membership(decode_members(known.membership()), &replies, lost[0])
+                .await?;
             tracing::warn!(
                 ?lost,
                 "the quorum was recovered from this log; what only the lost controllers held is given up"
             );
         }
         Ok(v1::RecoverReply {
-            survivor: self.addressing.controller_id().0,
+            survivor: self.peers.controller_id().0,
             lost: lost.into_iter().map(wire_id).collect(),
         })
     }
 
-    async fn ask_everybody(&self) -> Result<Answers, String> {
-        let own = self.answer_probe(&v1::ProbeRequest::default()).await;
-        let mut answers = Answers::new();
+    async fn probe_all_voters(&self) -> Result<ProbeReplies, String> {
+        let own = self.handle_probe(&v1::ProbeRequest::default()).await;
+        let mut replies = ProbeReplies::new();
         let mut others = self
-            .addressing
-            .whereabouts()
-            .seated_as(QuorumMember::is_or_will_be_voter);
-        others.remove(&self.addressing.controller_id());
-        for (id, found) in look_for_all(&self.addressing, others)
-            .collect::<BTreeMap<_, _>>()
-            .await
-        {
-            let found = found.ok_or_else(|| {
+            .peers
+            .address_book()
+            .members_matching(QuorumMember::is_or_will_be_voter);
+        others.remove(&self.peers.controller_id());
+        for (id, probe) in locate_all(&self.peers, others).collect::<BTreeMap<_, _>>().await {
+            let probe = probe.ok_or_else(|| {
                 let address = self.address_of(id).unwrap_or_default();
                 format!("controller {id} does not answer at {address}; start it, on an empty directory if its own is lost")
             })?;
-            let address = found.address;
-            let answer = v1::ProbeReply {
+            let address = probe.address;
+            let reply = v1::ProbeReply {
                 address,
-                ..found.reply
+                ..probe.reply
             };
-            if !answer.cluster_id.is_empty() && answer.cluster_id != own.cluster_id {
-                return Err(format!(
-                    "controller {id} belongs to cluster {}",
-                    answer.cluster_id
-                ));
+            if !reply.cluster_id.is_empty() && reply.cluster_id != own.cluster_id {
+                return Err(format!("controller {id} belongs to cluster {}", reply.cluster_id));
             }
-            answers.insert(raft_id(id), answer);
+            replies.insert(raft_id(id), reply);
         }
-        answers.insert(self.addressing.me(), own);
-        Ok(answers)
+        replies.insert(self.peers.me(), own);
+        Ok(replies)
     }
 
     /// Appends the new membership as if `lost` had led once more and sent it. All the rest is an ordinary election, which this
     /// log wins: no other has an entry of so late a term.
-    async fn seat(&self, mut seats: QuorumMembers, answers: &Answers, lost: u64) -> Result<(), String> {
-        for answer in answers.values() {
-            let seat = QuorumMember {
-                address: answer.address.clone(),
-                directory: answer.directory.clone(),
+    async fn force_membership(
+        &self,
+        mut members: QuorumMembers,
+        replies: &ProbeReplies,
+        lost: u64,
+    ) -> Result<(), String> {
+        for reply in replies.values() {
+            let member = QuorumMember {
+                address: reply.address.clone(),
+                directory: reply.directory.clone(),
                 role: MemberRole::Voter,
                 desired_role: DesiredRole::Vote,
             };
-            seats.insert(ControllerId(answer.id), seat);
+            members.insert(ControllerId(reply.id), member);
         }
-        let membership = membership_of(&seats)?;
-        let (term, last) = (self.standing().term.0 + TERMS_SKIPPED, self.last().await);
+        let membership = encode_membership(&members)?;
+        let (term, last) = (self.status().term.0 + TERMS_SKIPPED, self.last_log_id().await);
         let id = LogId::new(CommittedLeader::new(term), position(last));
         let request = AppendEntriesRequest {
             vote: Vote::new_committed(term, lost),
@@ -123,24 +125,24 @@ impl Quorum {
 }
 
 /// The other voters whose directories are gone, if they are too many and `me` has the best log of those left. Never none.
-fn lost_voters(me: u64, known: &Membership<u64, Peer>, answers: &Answers) -> Result<Vec<u64>, String> {
-    let is_there = |id: &u64| {
-        let both = known.get_node(id).zip(answers.get(id));
-        both.is_some_and(|(peer, answer)| peer.directory == answer.directory)
+fn lost_voters(me: u64, known: &Membership<u64, Peer>, replies: &ProbeReplies) -> Result<Vec<u64>, String> {
+    let has_same_directory = |id: &u64| {
+        let both = known.get_node(id).zip(replies.get(id));
+        both.is_some_and(|(peer, reply)| peer.directory == reply.directory)
     };
     let lost: Vec<u64> = known
         .voter_ids()
-        .filter(|id| *id != me && !is_there(id))
+        .filter(|id| *id != me && !has_same_directory(id))
         .collect();
-    let mut halves = known.get_joint_config().iter();
+    let mut configs = known.get_joint_config().iter();
     if lost.is_empty()
-        || halves.all(|voters| voters.len() < 2 * voters.iter().filter(|id| is_there(id)).count())
+        || configs.all(|voters| voters.len() < 2 * voters.iter().filter(|id| has_same_directory(id)).count())
     {
         return Err("a majority still has its data, and takes the others back by itself".into());
     }
-    let best = answers
+    let best = replies
         .iter()
-        .max_by_key(|(_, answer)| (answer.last.map(|last| (last.term, last.index)), !answer.pristine));
+        .max_by_key(|(_, reply)| (reply.last.map(|last| (last.term, last.index)), !reply.pristine));
     match best {
         Some((best, _)) if *best != me => {
             Err(format!("the log of controller {best} is the one to go on with"))
@@ -154,30 +156,33 @@ mod tests {
     use super::*;
 
     /// Who of five would go on, where each has a log that ends so, or a new disk.
-    fn willing(ends: [Option<(u64, u64)>; 5]) -> Vec<(u64, Vec<u64>)> {
+    fn recoverable_nodes(ends: [Option<(u64, u64)>; 5]) -> Vec<(u64, Vec<u64>)> {
         let peer = || Peer {
             address: String::new(),
             directory: "old".into(),
         };
         let nodes: BTreeMap<u64, Peer> = (0..5).map(|id| (id, peer())).collect();
         let known = Membership::new(vec![(0..5).collect()], nodes).unwrap();
-        let answer = |end: Option<(u64, u64)>| v1::ProbeReply {
+        let reply = |end: Option<(u64, u64)>| v1::ProbeReply {
             directory: end.map_or("new", |_| "old").into(),
             pristine: end.is_none(),
             last: end.map(|(term, index)| v1::LogPosition { term, index }),
             ..v1::ProbeReply::default()
         };
-        let answers: Answers = (0..).zip(ends.map(answer)).collect();
+        let replies: ProbeReplies = (0..).zip(ends.map(reply)).collect();
         (0..5)
-            .filter_map(|id| Some((id, lost_voters(id, &known, &answers).ok()?)))
+            .filter_map(|id| Some((id, lost_voters(id, &known, &replies).ok()?)))
             .collect()
     }
 
     #[test]
     fn one_goes_on_with_the_newest_log_and_none_while_a_majority_is_left() {
         let (newer, longer) = (Some((4, 10)), Some((3, 99)));
-        assert_eq!(willing([None, newer, None, longer, None]), [(1, vec![0, 2, 4])]);
-        assert_eq!(willing([newer, newer, None, None, None]).len(), 1);
-        assert_eq!(willing([newer, newer, longer, None, None]), []);
+        assert_eq!(
+            recoverable_nodes([None, newer, None, longer, None]),
+            [(1, vec![0, 2, 4])]
+        );
+        assert_eq!(recoverable_nodes([newer, newer, None, None, None]).len(), 1);
+        assert_eq!(recoverable_nodes([newer, newer, longer, None, None]), []);
     }
 }

@@ -7,25 +7,25 @@ use ids::ControllerId;
 use metadata::feature::SupportedFeatures;
 use metadata::finalising::ControllerFeatures;
 
-use super::member::Quorum;
-use super::probing::look_for_all;
+use super::member::RaftNode;
+use super::probing::locate_all;
 
-impl Quorum {
+impl RaftNode {
     /// What another controller said last.
-    pub fn release_of(&self, id: ControllerId) -> Option<SupportedFeatures> {
-        self.addressing.whereabouts().release_of(id)
+    pub fn supported_features_of(&self, id: ControllerId) -> Option<SupportedFeatures> {
+        self.peers.address_book().supported_features_of(id)
     }
 
     /// Of everybody who has a vote or is to get one: as it says now, else as it did last.
-    pub async fn releases(&self) -> ControllerFeatures {
-        let me = self.addressing.controller_id();
+    pub async fn supported_features(&self) -> ControllerFeatures {
+        let me = self.peers.controller_id();
         let counted = self
-            .members()
+            .member_statuses()
             .into_iter()
-            .filter(|it| it.id != me && (it.votes || it.is_to_vote));
+            .filter(|it| it.id != me && (it.is_voter || it.is_desired_voter));
         let others: BTreeSet<ControllerId> = counted.map(|it| it.id).collect();
-        look_for_all(&self.addressing, others.clone()).count().await;
-        let others = others.into_iter().map(|id| (id, self.release_of(id)));
+        locate_all(&self.peers, others.clone()).count().await;
+        let others = others.into_iter().map(|id| (id, self.supported_features_of(id)));
         others
             .chain([(me, Some(metadata::feature::supported_features()))])
             .collect()

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use host::{Disk, OpenMode};
 
-use super::trouble::is_full;
+use super::trouble::is_disk_full;
 
 /// Where it lies in the metadata directory.
 const NAME: &str = "metadata.reserve";
@@ -20,16 +20,16 @@ const RESERVE_BYTES_MIN: u64 = 1024 * 1024;
 
 /// The reserve of one metadata directory.
 #[derive(Clone, Debug)]
-pub struct Reserve {
+pub struct DiskReserve {
     disk: Arc<dyn Disk>,
     path: PathBuf,
 }
 
-impl Reserve {
+impl DiskReserve {
     /// The reserve of the directory.
     #[must_use]
-    pub fn of(disk: Arc<dyn Disk>, dir: &Path) -> Reserve {
-        Reserve {
+    pub fn new(disk: Arc<dyn Disk>, dir: &Path) -> DiskReserve {
+        DiskReserve {
             disk,
             path: dir.join(NAME),
         }
@@ -37,7 +37,7 @@ impl Reserve {
 
     /// Whether it is there.
     #[must_use]
-    pub fn is_kept(&self) -> bool {
+    pub fn exists(&self) -> bool {
         self.disk.exists(&self.path).unwrap_or(false)
     }
 
@@ -45,32 +45,32 @@ impl Reserve {
     ///
     /// # Errors
     /// The disk's; nothing is held then.
-    pub fn keep(&self, free_bytes: u64) -> io::Result<()> {
+    pub fn allocate(&self, free_bytes: u64) -> io::Result<()> {
         let size_bytes = RESERVE_BYTES.min(free_bytes / 2);
-        if size_bytes < RESERVE_BYTES_MIN || self.is_kept() {
+        if size_bytes < RESERVE_BYTES_MIN || self.exists() {
             return Ok(());
         }
         let file = self.disk.open(&self.path, OpenMode::CreateOrWrite)?;
-        let kept = file.allocate(0, size_bytes);
-        if kept.is_err() {
+        let allocated = file.allocate(0, size_bytes);
+        if allocated.is_err() {
             self.disk.remove_file(&self.path)?;
         }
-        kept
+        allocated
     }
 
     /// Does something that may need it: it is given up when the disk is full.
     ///
     /// # Errors
     /// The work's.
-    pub fn backing<T>(&self, mut work: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    pub fn release_if_full<T>(&self, mut work: impl FnMut() -> io::Result<T>) -> io::Result<T> {
         match work() {
-            Err(fault) if is_full(&fault) && self.is_kept() => {
+            Err(fault) if is_disk_full(&fault) && self.exists() => {
                 tracing::warn!("the disk of the metadata log is full, its reserve is given up");
                 self.disk.remove_file(&self.path)?;
                 let done = work()?;
                 // Usually a few blocks were enough, and others are after the rest.
                 let dir = self.path.parent().unwrap_or(Path::new("."));
-                if let Err(fault) = self.disk.free_bytes(dir).and_then(|free| self.keep(free)) {
+                if let Err(fault) = self.disk.free_bytes(dir).and_then(|free| self.allocate(free)) {
                     tracing::debug!(%fault, "nothing is left of the reserve");
                 }
                 Ok(done)
@@ -88,16 +88,16 @@ mod tests {
     #[test]
     fn the_reserve_is_given_up_once_and_only_for_a_full_disk() {
         let dir = tempfile::tempdir().unwrap();
-        let reserve = Reserve::of(Arc::new(OsDisk), dir.path());
-        reserve.keep(u64::MAX).unwrap();
+        let reserve = DiskReserve::new(Arc::new(OsDisk), dir.path());
+        reserve.allocate(u64::MAX).unwrap();
         let mut tries = 0;
         let mut failing = |kind: io::ErrorKind| {
-            let failed: io::Result<()> = reserve.backing(|| {
+            let failed: io::Result<()> = reserve.release_if_full(|| {
                 tries += 1;
                 Err(kind.into())
             });
             assert_eq!(failed.unwrap_err().kind(), kind);
-            (std::mem::take(&mut tries), reserve.is_kept())
+            (std::mem::take(&mut tries), reserve.exists())
         };
 
         assert_eq!(failing(io::ErrorKind::PermissionDenied), (1, true));
@@ -108,18 +108,18 @@ mod tests {
     #[test]
     fn what_the_work_left_of_it_is_kept_again() {
         let dir = tempfile::tempdir().unwrap();
-        let reserve = Reserve::of(Arc::new(OsDisk), dir.path());
-        reserve.keep(u64::MAX).unwrap();
+        let reserve = DiskReserve::new(Arc::new(OsDisk), dir.path());
+        reserve.allocate(u64::MAX).unwrap();
 
         let mut tries = 0;
-        let done = reserve.backing(|| {
+        let done = reserve.release_if_full(|| {
             tries += 1;
-            match reserve.is_kept() {
+            match reserve.exists() {
                 true => Err(io::ErrorKind::StorageFull.into()),
                 false => Ok(tries),
             }
         });
 
-        assert_eq!((done.unwrap(), reserve.is_kept()), (2, true));
+        assert_eq!((done.unwrap(), reserve.exists()), (2, true));
     }
 }

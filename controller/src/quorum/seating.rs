@@ -11,58 +11,60 @@ use openraft::Membership;
 
 use super::types::{Peer, raft_id, wire_id};
 
-const VACANT: u64 = 1 << 32;
-const MARKS: [(DesiredRole, &str); 2] = [
+const VACANT_ID_OFFSET: u64 = 1 << 32;
+const ROLE_SUFFIXES: [(DesiredRole, &str); 2] = [
     (DesiredRole::Observe, "#observer"),
     (DesiredRole::Removed, "#removed"),
 ];
 
 /// The controller behind a node of the library; none behind a vacant seat.
-pub fn occupant(node: u64) -> Option<ControllerId> {
-    (node < VACANT).then(|| ControllerId(wire_id(node)))
+pub fn controller_id_of(node: u64) -> Option<ControllerId> {
+    (node < VACANT_ID_OFFSET).then(|| ControllerId(wire_id(node)))
 }
 
 /// The address and the claim of a node.
-pub fn unmarked(peer: &Peer) -> (&str, DesiredRole) {
-    let marked = |(claim, mark)| Some((peer.address.strip_suffix(mark)?, claim));
-    MARKS
+pub fn split_address(peer: &Peer) -> (&str, DesiredRole) {
+    let strip_suffix = |(desired_role, suffix)| Some((peer.address.strip_suffix(suffix)?, desired_role));
+    ROLE_SUFFIXES
         .into_iter()
-        .find_map(marked)
+        .find_map(strip_suffix)
         .unwrap_or((&peer.address, DesiredRole::Vote))
 }
 
 /// The seats in a membership.
-pub fn seats_in(membership: &Membership<u64, Peer>) -> QuorumMembers {
-    let mut seats = QuorumMembers::new();
+pub fn decode_members(membership: &Membership<u64, Peer>) -> QuorumMembers {
+    let mut members = QuorumMembers::new();
     for (node, peer) in membership.nodes() {
-        let part = match occupant(*node) {
+        let role = match controller_id_of(*node) {
             None => MemberRole::Vacant,
             Some(_) if membership.voter_ids().any(|voter| voter == *node) => MemberRole::Voter,
             Some(_) => MemberRole::Learner,
         };
-        let (address, claim) = unmarked(peer);
+        let (address, desired_role) = split_address(peer);
         // An older release may have seated a controller beside its vacant seat, which comes later here.
-        seats
-            .entry(ControllerId(wire_id(node % VACANT)))
+        members
+            .entry(ControllerId(wire_id(node % VACANT_ID_OFFSET)))
             .or_insert(QuorumMember {
                 address: address.to_owned(),
                 directory: peer.directory.clone(),
-                role: part,
-                desired_role: claim,
+                role,
+                desired_role,
             });
     }
-    seats
+    members
 }
 
 /// A seat as a node of the library.
-pub fn node((id, seat): (&ControllerId, &QuorumMember)) -> (u64, Peer) {
-    let mark = MARKS.iter().find(|(claim, _)| *claim == seat.desired_role);
+pub fn encode_member((id, member): (&ControllerId, &QuorumMember)) -> (u64, Peer) {
+    let suffix = ROLE_SUFFIXES
+        .iter()
+        .find(|(desired_role, _)| *desired_role == member.desired_role);
     let peer = Peer {
-        address: format!("{}{}", seat.address, mark.map_or("", |(_, mark)| mark)),
-        directory: seat.directory.clone(),
+        address: format!("{}{}", member.address, suffix.map_or("", |(_, suffix)| suffix)),
+        directory: member.directory.clone(),
     };
-    let offset = if seat.role == MemberRole::Vacant {
-        VACANT
+    let offset = if member.role == MemberRole::Vacant {
+        VACANT_ID_OFFSET
     } else {
         0
     };
@@ -73,10 +75,12 @@ pub fn node((id, seat): (&ControllerId, &QuorumMember)) -> (u64, Peer) {
 ///
 /// # Errors
 /// When none of them has a vote.
-pub fn membership_of(seats: &QuorumMembers) -> Result<Membership<u64, Peer>, String> {
-    let voters = seats.iter().filter(|(_, seat)| seat.role == MemberRole::Voter);
+pub fn encode_membership(members: &QuorumMembers) -> Result<Membership<u64, Peer>, String> {
+    let voters = members
+        .iter()
+        .filter(|(_, member)| member.role == MemberRole::Voter);
     let voters = voters.map(|(id, _)| raft_id(*id)).collect();
-    let nodes: BTreeMap<u64, Peer> = seats.iter().map(node).collect();
+    let nodes: BTreeMap<u64, Peer> = members.iter().map(encode_member).collect();
     Membership::new(vec![voters], nodes).map_err(|error| error.to_string())
 }
 
@@ -87,18 +91,18 @@ mod tests {
     #[test]
     fn every_seat_is_read_as_it_was_written_and_a_plain_voter_is_written_as_ever() {
         let parts = [MemberRole::Voter, MemberRole::Learner, MemberRole::Vacant];
-        let all = [DesiredRole::Vote, DesiredRole::Observe, DesiredRole::Removed].map(|claim| {
-            parts.map(|part| QuorumMember {
+        let all = [DesiredRole::Vote, DesiredRole::Observe, DesiredRole::Removed].map(|desired_role| {
+            parts.map(|role| QuorumMember {
                 address: "[::1]:9093".into(),
                 directory: "disk".into(),
-                role: part,
-                desired_role: claim,
+                role,
+                desired_role,
             })
         });
         let ids = (0..8).chain([i32::MAX]).map(ControllerId);
-        let seats: QuorumMembers = ids.zip(all.concat()).collect();
-        let written = membership_of(&seats).unwrap();
-        assert_eq!(seats_in(&written), seats);
+        let members: QuorumMembers = ids.zip(all.concat()).collect();
+        let written = encode_membership(&members).unwrap();
+        assert_eq!(decode_members(&written), members);
         assert_eq!(written.get_node(&0).unwrap().address, "[::1]:9093");
     }
 }

@@ -20,18 +20,20 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::append_stream::UNANSWERED_MAX;
-use super::member::Quorum;
+use super::append_stream::IN_FLIGHT_MAX;
+use super::member::RaftNode;
 use super::network::{MESSAGE_BYTES_MAX, PRE_VOTE, REAL_VOTE};
 use super::snapshots::SnapshotFile;
-use super::types::{SnapshotMeta, TypeConfig, Vote, damaged, decode_snapshot_meta, decode_vote, position};
-use crate::claims::Claims;
+use super::types::{
+    SnapshotMeta, TypeConfig, Vote, corrupt_data, decode_snapshot_meta, decode_vote, position,
+};
+use crate::claims::CallerIdentity;
 
 const VOTE_BYTES: usize = 17;
 
 /// The server for controllers.
-pub fn server(quorum: Arc<Quorum>) -> QuorumServer<Peers> {
-    QuorumServer::new(Peers {
+pub fn server(quorum: Arc<RaftNode>) -> QuorumServer<QuorumService> {
+    QuorumServer::new(QuorumService {
         quorum,
         installs: AtomicU64::new(0),
     })
@@ -40,49 +42,59 @@ pub fn server(quorum: Arc<Quorum>) -> QuorumServer<Peers> {
 }
 
 /// Answers other controllers.
-pub struct Peers {
-    quorum: Arc<Quorum>,
+pub struct QuorumService {
+    quorum: Arc<RaftNode>,
     /// Numbers the snapshots that come in, so that two never share a file.
     installs: AtomicU64,
 }
 
 /// A message for this node, or the answer that says why it is not.
-fn accept<T: DeserializeOwned>(
-    quorum: &Quorum,
-    claims: &Claims,
+fn decode_request<T: DeserializeOwned>(
+    quorum: &RaftNode,
+    caller: &CallerIdentity,
     message: &v1::Addressed,
     skip: usize,
 ) -> Result<T, v1::Answer> {
-    accept_bytes(quorum, claims, message)?;
+    verify_envelope(quorum, caller, message)?;
     let payload = message.payload.get(skip..).unwrap_or_default();
     postcard::from_bytes(payload).map_err(|error| misdirected(&format!("not understood: {error}")))
 }
 
-fn accept_bytes(quorum: &Quorum, claims: &Claims, message: &v1::Addressed) -> Result<(), v1::Answer> {
+fn verify_envelope(
+    quorum: &RaftNode,
+    caller: &CallerIdentity,
+    message: &v1::Addressed,
+) -> Result<(), v1::Answer> {
     quorum
-        .addressing
-        .expect_sender(claims, message.sender)
-        .map_err(|why| misdirected(&why))?;
-    if let Some(why) = quorum.addressing.refuse(message) {
-        return Err(misdirected(&why));
+        .peers
+        .verify_sender(caller, message.sender)
+        .map_err(|reason| misdirected(&reason))?;
+    if let Some(reason) = quorum.peers.rejection_reason(message) {
+        return Err(misdirected(&reason));
     }
-    quorum.suffrage.hear(message).map_err(|why| misdirected(&why))
+    quorum
+        .vote_guard
+        .check_message(message)
+        .map_err(|reason| misdirected(&reason))
 }
 
-fn misdirected(why: &str) -> v1::Answer {
+fn misdirected(reason: &str) -> v1::Answer {
     v1::Answer {
         payload: Bytes::new(),
-        misdirected: Some(why.to_owned()),
+        misdirected: Some(reason.to_owned()),
     }
 }
 
 /// Has the consensus core answer, unless this node is stopping.
-async fn answer<T, E>(quorum: &Quorum, call: impl Future<Output = Result<T, E>>) -> Result<v1::Answer, Status>
+async fn respond<T, E>(
+    quorum: &RaftNode,
+    call: impl Future<Output = Result<T, E>>,
+) -> Result<v1::Answer, Status>
 where
     T: Serialize,
     E: std::fmt::Display,
 {
-    let Some(_taking_part) = quorum.taking_part().await else {
+    let Some(_running) = quorum.running_guard().await else {
         return Err(Status::unavailable("this controller is stopping"));
     };
     let value = call
@@ -95,20 +107,20 @@ where
     })
 }
 
-async fn answer_append(
-    quorum: &Quorum,
-    claims: &Claims,
+async fn handle_append(
+    quorum: &RaftNode,
+    caller: &CallerIdentity,
     message: &v1::Addressed,
 ) -> Result<v1::Answer, Status> {
-    match accept::<AppendEntriesRequest<TypeConfig>>(quorum, claims, message, 0) {
-        Ok(request) => answer(quorum, append(quorum, request)).await,
+    match decode_request::<AppendEntriesRequest<TypeConfig>>(quorum, caller, message, 0) {
+        Ok(request) => respond(quorum, append(quorum, request)).await,
         Err(refused) => Ok(refused),
     }
 }
 
 /// Appends what a leader sent. A member that then has everything that was committed need not doubt its disk any more.
 async fn append(
-    quorum: &Quorum,
+    quorum: &RaftNode,
     request: AppendEntriesRequest<TypeConfig>,
 ) -> Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>> {
     let committed_end = position(request.leader_commit);
@@ -119,25 +131,25 @@ async fn append(
             .map(|entry| entry.log_id)
             .or(request.prev_log_id),
     );
-    let answered = quorum.raft.append_entries(request).await?;
-    if !matches!(answered, AppendEntriesResponse::HigherVote(_)) {
-        quorum.note_led();
+    let response = quorum.raft.append_entries(request).await?;
+    if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+        quorum.record_leader_contact();
     }
-    if matches!(answered, AppendEntriesResponse::Success) && committed_end <= sent_end {
-        quorum.note_filled();
+    if matches!(response, AppendEntriesResponse::Success) && committed_end <= sent_end {
+        quorum.record_caught_up();
     }
-    let is_taken = matches!(
-        answered,
+    let is_accepted = matches!(
+        response,
         AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_)
     );
-    if is_taken && committed_end <= quorum.store.next_index() {
-        quorum.suffrage.is_beyond_doubt();
+    if is_accepted && committed_end <= quorum.store.next_index() {
+        quorum.vote_guard.mark_verified();
     }
-    Ok(answered)
+    Ok(response)
 }
 
 #[tonic::async_trait]
-impl QuorumRpc for Peers {
+impl QuorumRpc for QuorumService {
     type AppendStream = BoxStream<'static, Result<v1::Answer, Status>>;
 
     /// Messages go to the core as they come: a heartbeat must not wait until the entries before it are durable, or a
@@ -146,54 +158,56 @@ impl QuorumRpc for Peers {
         &self,
         request: Request<Streaming<v1::Addressed>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        let (quorum, claims) = (self.quorum.clone(), Claims::of(&request));
-        let answers = request.into_inner().map(move |message| {
-            let (quorum, claims) = (quorum.clone(), claims.clone());
-            async move { answer_append(&quorum, &claims, &message?).await }
+        let (quorum, caller) = (self.quorum.clone(), CallerIdentity::from_request(&request));
+        let responses = request.into_inner().map(move |message| {
+            let (quorum, caller) = (quorum.clone(), caller.clone());
+            async move { handle_append(&quorum, &caller, &message?).await }
         });
-        Ok(Response::new(answers.buffered(UNANSWERED_MAX).boxed()))
+        Ok(Response::new(responses.buffered(IN_FLIGHT_MAX).boxed()))
     }
 
     async fn vote(&self, request: Request<v1::Addressed>) -> Result<Response<v1::Answer>, Status> {
-        let (claims, message) = (Claims::of(&request), request.into_inner());
-        let rpc = match accept::<VoteRequest<TypeConfig>>(&self.quorum, &claims, &message, 1) {
+        let (caller, message) = (CallerIdentity::from_request(&request), request.into_inner());
+        let rpc = match decode_request::<VoteRequest<TypeConfig>>(&self.quorum, &caller, &message, 1) {
             Ok(rpc) => rpc,
             Err(refused) => return Ok(Response::new(refused)),
         };
         let (quorum, raft) = (&self.quorum, &self.quorum.raft);
         // Who stands at the wish of a leader has everything that this one had.
-        if !rpc.leadership_transfer && !quorum.supports(rpc.last_log_id) {
-            let why = "this controller has just started, and does not know yet whether another one has more";
-            return Err(Status::unavailable(why));
+        if !rpc.leadership_transfer && !quorum.may_vote_for(rpc.last_log_id) {
+            let reason =
+                "this controller has just started, and does not know yet whether another one has more";
+            return Err(Status::unavailable(reason));
         }
-        let answered = match message.payload.first() {
-            Some(&REAL_VOTE) => answer(quorum, raft.vote(rpc)).await?,
-            Some(&PRE_VOTE) => answer(quorum, raft.pre_vote(rpc)).await?,
+        let response = match message.payload.first() {
+            Some(&REAL_VOTE) => respond(quorum, raft.vote(rpc)).await?,
+            Some(&PRE_VOTE) => respond(quorum, raft.pre_vote(rpc)).await?,
             _ => misdirected("a vote of unknown kind"),
         };
-        Ok(Response::new(answered))
+        Ok(Response::new(response))
     }
 
     async fn transfer(&self, request: Request<v1::Addressed>) -> Result<Response<v1::Answer>, Status> {
-        let (claims, message) = (Claims::of(&request), request.into_inner());
-        let accepted = accept::<TransferLeaderRequest<TypeConfig>>(&self.quorum, &claims, &message, 0);
-        let answered = match accepted {
-            Ok(rpc) => answer(&self.quorum, self.quorum.raft.handle_transfer_leader(rpc)).await?,
+        let (caller, message) = (CallerIdentity::from_request(&request), request.into_inner());
+        let accepted =
+            decode_request::<TransferLeaderRequest<TypeConfig>>(&self.quorum, &caller, &message, 0);
+        let response = match accepted {
+            Ok(rpc) => respond(&self.quorum, self.quorum.raft.handle_transfer_leader(rpc)).await?,
             Err(refused) => refused,
         };
-        Ok(Response::new(answered))
+        Ok(Response::new(response))
     }
 
     async fn install(
         &self,
         request: Request<Streaming<v1::SnapshotChunk>>,
     ) -> Result<Response<v1::Answer>, Status> {
-        let (claims, mut chunks) = (Claims::of(&request), request.into_inner());
+        let (caller, mut chunks) = (CallerIdentity::from_request(&request), request.into_inner());
         let first = chunks.message().await?;
         let Some(description) = first.and_then(|chunk| chunk.description) else {
             return Err(Status::invalid_argument("a snapshot without its description"));
         };
-        if let Err(refused) = accept_bytes(&self.quorum, &claims, &description) {
+        if let Err(refused) = verify_envelope(&self.quorum, &caller, &description) {
             return Ok(Response::new(refused));
         }
         let undecodable = |error: io::Error| Status::invalid_argument(error.to_string());
@@ -206,7 +220,7 @@ impl QuorumRpc for Peers {
         let path = self
             .quorum
             .snapshots
-            .incoming(&format!("{}-{number}", description.sender));
+            .temp_path(&format!("{}-{number}", description.sender));
         let installed = self.install_from(chunks, vote, meta, path.clone()).await;
         // What did not become a snapshot must not fill the disk.
         let snapshots = self.quorum.snapshots.clone();
@@ -222,16 +236,18 @@ impl QuorumRpc for Peers {
     }
 
     async fn probe(&self, request: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeReply>, Status> {
-        let (claims, asked) = (Claims::of(&request), request.into_inner());
-        let addressing = &self.quorum.addressing;
-        if claims.expect_controller(asked.sender).is_ok() && addressing.may_belong(&asked.cluster_id) {
-            addressing
-                .whereabouts()
-                .hear(ControllerId(asked.sender), &asked.address);
+        let (caller, requested) = (CallerIdentity::from_request(&request), request.into_inner());
+        let peers = &self.quorum.peers;
+        if caller.verify_controller(requested.sender).is_ok()
+            && peers.accepts_cluster_id(&requested.cluster_id)
+        {
+            peers
+                .address_book()
+                .learn(ControllerId(requested.sender), &requested.address);
         }
-        let refused = addressing.expect_sender(&claims, asked.sender);
+        let refused = peers.verify_sender(&caller, requested.sender);
         refused.map_err(Status::permission_denied)?;
-        Ok(Response::new(self.quorum.answer_probe(&asked).await))
+        Ok(Response::new(self.quorum.handle_probe(&requested).await))
     }
 
     async fn recover(
@@ -243,7 +259,7 @@ impl QuorumRpc for Peers {
     }
 }
 
-impl Peers {
+impl QuorumService {
     async fn install_from(
         &self,
         chunks: Streaming<v1::SnapshotChunk>,
@@ -251,9 +267,9 @@ impl Peers {
         meta: SnapshotMeta,
         path: PathBuf,
     ) -> Result<v1::Answer, Status> {
-        let snapshot = self.receive(chunks, &meta, path).await?;
+        let snapshot = self.receive_snapshot(chunks, &meta, path).await?;
         let snapshot = Snapshot { meta, snapshot };
-        answer(
+        respond(
             &self.quorum,
             self.quorum.raft.install_full_snapshot(vote, snapshot),
         )
@@ -262,7 +278,7 @@ impl Peers {
 
     /// Puts the pieces of a snapshot into a synced file. One that is not whole, or another than was announced, is
     /// refused here: the consensus library would take it for a fault of this node's own disk.
-    async fn receive(
+    async fn receive_snapshot(
         &self,
         mut chunks: Streaming<v1::SnapshotChunk>,
         meta: &SnapshotMeta,
@@ -270,9 +286,9 @@ impl Peers {
     ) -> Result<SnapshotFile, Status> {
         let failed = |error: io::Error| Status::unavailable(error.to_string());
         let snapshots = &self.quorum.snapshots;
-        let (disk, opened) = (snapshots.disk().clone(), path.clone());
+        let (disk, file_path) = (snapshots.disk().clone(), path.clone());
         let opening = move || {
-            let file = disk.open(&opened, OpenMode::CreateOrWrite)?;
+            let file = disk.open(&file_path, OpenMode::CreateOrWrite)?;
             file.set_len(0)?;
             Ok(file)
         };
@@ -287,9 +303,9 @@ impl Peers {
         let (reader, received, announced) = (snapshots.clone(), path.clone(), meta.last_log_id);
         let checking = move || {
             file.sync_data()?;
-            let (found, _) = reader.read(&received)?;
-            if found.last_log_id != announced {
-                return Err(damaged("the snapshot received is not the one announced"));
+            let (actual, _) = reader.read(&received)?;
+            if actual.last_log_id != announced {
+                return Err(corrupt_data("the snapshot received is not the one announced"));
             }
             Ok(())
         };

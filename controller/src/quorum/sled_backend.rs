@@ -21,13 +21,13 @@ use bytes::{BufMut, Bytes, BytesMut};
 use host::{Disk, File, OpenMode};
 
 use super::log_backend::{
-    Batch, COMMITTED, Contents, Loaded, LogBackend, MetaKey, PURGED, VOTE, assert_dense,
+    COMMITTED, LoadedLog, LogBackend, LogContents, MetaKey, PURGED, VOTE, WriteBatch, check_contiguous,
 };
-use super::reserve::Reserve;
-use super::sled_folder::{self, SEGMENT_BYTES, caught};
-use super::trouble::on_own_files;
-use super::types::damaged;
-use super::written_again::write_folder_again;
+use super::reserve::DiskReserve;
+use super::sled_folder::{self, SEGMENT_BYTES, call_sled};
+use super::trouble::classify_io_error;
+use super::types::corrupt_data;
+use super::written_again::rewrite_dir;
 
 const VALUE_BYTES_MAX: usize = 16 * 1024;
 const FRAME_HEADER_BYTES: usize = 8;
@@ -46,10 +46,10 @@ pub struct SledBackend {
     chunks: BTreeMap<u64, Chunk>,
     /// The length of the file when it was last looked at, and how far room was taken for it.
     length: u64,
-    taken: u64,
+    allocated: u64,
     disk: Arc<dyn Disk>,
     dir: PathBuf,
-    reserve: Reserve,
+    reserve: DiskReserve,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -64,47 +64,54 @@ impl SledBackend {
     ///
     /// # Errors
     /// `InvalidData` if the store is damaged; the disk's otherwise.
-    pub fn open(disk: &Arc<dyn Disk>, dir: &Path, reserve: Reserve) -> io::Result<SledBackend> {
-        sled_folder::settle(disk.as_ref(), dir)?;
+    pub fn open(disk: &Arc<dyn Disk>, dir: &Path, reserve: DiskReserve) -> io::Result<SledBackend> {
+        sled_folder::recover_swap(disk.as_ref(), dir)?;
         if disk.exists(dir)? {
-            write_folder_again(disk.as_ref(), dir).map_err(on_own_files)?;
+            rewrite_dir(disk.as_ref(), dir).map_err(classify_io_error)?;
         }
-        SledBackend::open_as_it_is(disk, dir, reserve)
+        SledBackend::open_without_rewrite(disk, dir, reserve)
     }
 
-    fn open_as_it_is(disk: &Arc<dyn Disk>, dir: &Path, reserve: Reserve) -> io::Result<SledBackend> {
-        let (db, tree) = reserve.backing(|| sled_folder::open(disk.as_ref(), dir))?;
-        let open = |name: &str| disk.open(&dir.join(name), OpenMode::Write).map_err(on_own_files);
+    fn open_without_rewrite(
+        disk: &Arc<dyn Disk>,
+        dir: &Path,
+        reserve: DiskReserve,
+    ) -> io::Result<SledBackend> {
+        let (db, tree) = reserve.release_if_full(|| sled_folder::open(disk.as_ref(), dir))?;
+        let open = |name: &str| {
+            disk.open(&dir.join(name), OpenMode::Write)
+                .map_err(classify_io_error)
+        };
         let file = open("db")?;
         file.sync_all()?;
         // Sled syncs it never.
         open("conf")?.sync_all()?;
         disk.sync_dir(dir)?;
         sled_folder::sync_parent(disk.as_ref(), dir)?;
-        let mut opened = SledBackend {
+        let mut backend = SledBackend {
             tree,
             db,
             file,
             chunks: BTreeMap::new(),
             length: 0,
-            taken: 0,
+            allocated: 0,
             disk: disk.clone(),
             dir: dir.to_owned(),
             reserve,
         };
-        opened.take_room();
-        Ok(opened)
+        backend.preallocate();
+        Ok(backend)
     }
 
     /// A new store beside this one, with these contents, durably.
-    fn successor(&self, contents: &Contents) -> io::Result<SledBackend> {
-        let dir = sled_folder::next(&self.dir);
+    fn build_replacement(&self, contents: &LogContents) -> io::Result<SledBackend> {
+        let dir = sled_folder::next_dir(&self.dir);
         if self.disk.exists(&dir)? {
             self.disk.remove_dir_all(&dir)?;
         }
-        let mut next = SledBackend::open_as_it_is(&self.disk, &dir, self.reserve.clone())?;
-        let Loaded { entries, meta } = contents.loaded();
-        let (mut batch, mut size_bytes) = (Batch::default(), 0);
+        let mut next = SledBackend::open_without_rewrite(&self.disk, &dir, self.reserve.clone())?;
+        let LoadedLog { entries, meta } = contents.to_loaded();
+        let (mut batch, mut size_bytes) = (WriteBatch::default(), 0);
         for (index, entry) in entries {
             size_bytes += entry.len();
             batch.append.push((index, entry));
@@ -120,11 +127,11 @@ impl SledBackend {
     }
 
     /// Takes the room for what comes next. A file that became shorter has given back what was taken behind its end.
-    fn take_room(&mut self) {
+    fn preallocate(&mut self) {
         let length = self.file.len().unwrap_or(self.length);
-        let wanted = length.next_multiple_of(SEGMENT_BYTES as u64) + SEGMENT_BYTES as u64;
-        if (wanted != self.taken || length < self.length) && self.file.allocate(0, wanted).is_ok() {
-            self.taken = wanted;
+        let requested = length.next_multiple_of(SEGMENT_BYTES as u64) + SEGMENT_BYTES as u64;
+        if (requested != self.allocated || length < self.length) && self.file.allocate(0, requested).is_ok() {
+            self.allocated = requested;
         }
         self.length = length;
     }
@@ -133,8 +140,8 @@ impl SledBackend {
     fn chunk(&self, first: u64, chunk: Chunk) -> io::Result<Bytes> {
         let mut joined = BytesMut::new();
         for part in 0..chunk.parts {
-            let value = caught(|| self.tree.get(log_key(first, part)))?;
-            joined.put_slice(&value.ok_or_else(|| damaged("a part of a chunk is gone"))?);
+            let value = call_sled(|| self.tree.get(log_key(first, part)))?;
+            joined.put_slice(&value.ok_or_else(|| corrupt_data("a part of a chunk is gone"))?);
         }
         Ok(joined.freeze())
     }
@@ -151,7 +158,7 @@ impl SledBackend {
         if let Some((first, chunk)) = straddling
             && from <= chunk.last
         {
-            let mut kept = frames(&self.chunk(first, chunk)?, first)?;
+            let mut kept = decode_frames(&self.chunk(first, chunk)?, first)?;
             kept.retain(|(index, _)| *index < from);
             remove_chunk(out, first, chunk);
             self.chunks.remove(&first);
@@ -162,13 +169,13 @@ impl SledBackend {
 
     /// Takes whole chunks that end at or before `upto` out. A chunk that goes beyond stays until it does not.
     fn purge(&mut self, upto: u64, out: &mut sled::Batch) {
-        let gone: Vec<_> = self
+        let purged: Vec<_> = self
             .chunks
             .iter()
             .take_while(|(_, chunk)| chunk.last <= upto)
             .map(|(first, chunk)| (*first, *chunk))
             .collect();
-        for (first, chunk) in gone {
+        for (first, chunk) in purged {
             remove_chunk(out, first, chunk);
             self.chunks.remove(&first);
         }
@@ -180,10 +187,10 @@ impl SledBackend {
         let mut first = None;
         for (index, entry) in entries {
             let framed = FRAME_HEADER_BYTES + entry.len();
-            if let Some(begun) = first
+            if let Some(start) = first
                 && VALUE_BYTES_MAX < open.len() + framed
             {
-                self.put_chunk(begun, index - 1, &open.split(), out);
+                self.put_chunk(start, index - 1, &open.split(), out);
                 first = None;
             }
             first.get_or_insert(*index);
@@ -191,15 +198,15 @@ impl SledBackend {
             open.put_u32(crc32c::crc32c(entry));
             open.put_slice(entry);
         }
-        if let (Some(begun), Some((last, _))) = (first, entries.last()) {
-            self.put_chunk(begun, *last, &open, out);
+        if let (Some(start), Some((last, _))) = (first, entries.last()) {
+            self.put_chunk(start, *last, &open, out);
         }
     }
 
     fn put_chunk(&mut self, first: u64, last: u64, bytes: &[u8], out: &mut sled::Batch) {
         let mut parts = 0;
-        for piece in bytes.chunks(VALUE_BYTES_MAX) {
-            out.insert(&log_key(first, parts), piece);
+        for chunk in bytes.chunks(VALUE_BYTES_MAX) {
+            out.insert(&log_key(first, parts), chunk);
             parts += 1;
         }
         self.chunks.insert(first, Chunk { last, parts });
@@ -207,10 +214,10 @@ impl SledBackend {
 }
 
 impl LogBackend for SledBackend {
-    fn load(&mut self) -> io::Result<Loaded> {
+    fn load(&mut self) -> io::Result<LoadedLog> {
         let tree = self.tree.clone();
-        let pairs = caught(|| tree.iter().collect::<Result<Vec<_>, _>>())?;
-        let mut loaded = Loaded::default();
+        let pairs = call_sled(|| tree.iter().collect::<Result<Vec<_>, _>>())?;
+        let mut loaded = LoadedLog::default();
         let mut joined: BTreeMap<u64, (u32, BytesMut)> = BTreeMap::new();
         for (key, value) in pairs {
             match key.split_first() {
@@ -218,7 +225,7 @@ impl LogBackend for SledBackend {
                     let (first, part) = parse_log_key(rest)?;
                     let chunk = joined.entry(first).or_default();
                     if chunk.0 != part {
-                        return Err(damaged(&format!("chunk {first} lacks its part {}", chunk.0)));
+                        return Err(corrupt_data(&format!("chunk {first} lacks its part {}", chunk.0)));
                     }
                     chunk.0 += 1;
                     chunk.1.put_slice(&value);
@@ -226,21 +233,21 @@ impl LogBackend for SledBackend {
                 Some((&META, name)) => loaded
                     .meta
                     .push((meta_key(name)?, Bytes::copy_from_slice(&value))),
-                _ => return Err(damaged("a key of unknown kind")),
+                _ => return Err(corrupt_data("a key of unknown kind")),
             }
         }
         self.chunks.clear();
         for (first, (parts, bytes)) in joined {
-            let entries = frames(&bytes.freeze(), first)?;
-            let (last, _) = entries.last().ok_or_else(|| damaged("an empty chunk"))?;
+            let entries = decode_frames(&bytes.freeze(), first)?;
+            let (last, _) = entries.last().ok_or_else(|| corrupt_data("an empty chunk"))?;
             self.chunks.insert(first, Chunk { last: *last, parts });
             loaded.entries.extend(entries);
         }
-        assert_dense(&loaded.entries)?;
+        check_contiguous(&loaded.entries)?;
         Ok(loaded)
     }
 
-    fn apply(&mut self, batch: &Batch) -> io::Result<()> {
+    fn apply(&mut self, batch: &WriteBatch) -> io::Result<()> {
         let mut out = sled::Batch::default();
         if let Some(from) = batch.truncate_from {
             self.truncate(from, &mut out)?;
@@ -255,25 +262,25 @@ impl LogBackend for SledBackend {
             out.insert(key, value.as_ref());
         }
         let tree = &self.tree;
-        caught(|| tree.apply_batch(out))
+        call_sled(|| tree.apply_batch(out))
     }
 
     fn sync(&mut self) -> io::Result<()> {
         let db = &self.db;
-        caught(|| db.flush())?;
+        call_sled(|| db.flush())?;
         self.file.sync_data()?;
-        self.take_room();
+        self.preallocate();
         Ok(())
     }
 
-    fn renew(&mut self, contents: &Contents) -> io::Result<()> {
+    fn rebuild(&mut self, contents: &LogContents) -> io::Result<()> {
         let reserve = self.reserve.clone();
-        let mut next = reserve.backing(|| self.successor(contents))?;
-        sled_folder::replace(self.disk.as_ref(), &self.dir)?;
+        let mut next = reserve.release_if_full(|| self.build_replacement(contents))?;
+        sled_folder::swap(self.disk.as_ref(), &self.dir)?;
         next.dir.clone_from(&self.dir);
         sled_folder::close(std::mem::replace(self, next));
         // What is left of the old one is cleared away by the next start at the latest.
-        if let Err(fault) = sled_folder::settle(self.disk.as_ref(), &self.dir) {
+        if let Err(fault) = sled_folder::recover_swap(self.disk.as_ref(), &self.dir) {
             tracing::debug!(%fault, "a store that was replaced is still there");
         }
         Ok(())
@@ -299,7 +306,7 @@ fn log_key(first: u64, part: u32) -> [u8; 13] {
 
 fn parse_log_key(rest: &[u8]) -> io::Result<(u64, u32)> {
     let (Some(first), Some(part), 12) = (rest.first_chunk::<8>(), rest.last_chunk::<4>(), rest.len()) else {
-        return Err(damaged("a log key of the wrong length"));
+        return Err(corrupt_data("a log key of the wrong length"));
     };
     Ok((u64::from_be_bytes(*first), u32::from_be_bytes(*part)))
 }
@@ -308,11 +315,11 @@ fn meta_key(name: &[u8]) -> io::Result<MetaKey> {
     [VOTE, PURGED, COMMITTED]
         .into_iter()
         .find(|key| key.as_bytes() == name)
-        .ok_or_else(|| damaged("a small value of unknown name"))
+        .ok_or_else(|| corrupt_data("a small value of unknown name"))
 }
 
 /// Cuts a chunk into its entries and checks each.
-fn frames(chunk: &Bytes, first: u64) -> io::Result<Vec<(u64, Bytes)>> {
+fn decode_frames(chunk: &Bytes, first: u64) -> io::Result<Vec<(u64, Bytes)>> {
     let mut entries = Vec::new();
     let mut index = first;
     let mut at = 0;
@@ -323,15 +330,15 @@ fn frames(chunk: &Bytes, first: u64) -> io::Result<Vec<(u64, Bytes)>> {
                 .and_then(|bytes| bytes.first_chunk::<4>().copied())
         };
         let (Some(length), Some(crc)) = (word(at), word(at + 4)) else {
-            return Err(damaged(&format!("entry {index} has no whole header")));
+            return Err(corrupt_data(&format!("entry {index} has no whole header")));
         };
         let begin = at + FRAME_HEADER_BYTES;
         let length = usize::try_from(u32::from_be_bytes(length)).map_err(io::Error::other)?;
         let end = begin.checked_add(length).filter(|end| *end <= chunk.len());
-        let end = end.ok_or_else(|| damaged(&format!("entry {index} is cut short")))?;
+        let end = end.ok_or_else(|| corrupt_data(&format!("entry {index} is cut short")))?;
         let entry = chunk.slice(begin..end);
         if crc32c::crc32c(&entry) != u32::from_be_bytes(crc) {
-            return Err(damaged(&format!("entry {index} does not fit its checksum")));
+            return Err(corrupt_data(&format!("entry {index} does not fit its checksum")));
         }
         entries.push((index, entry));
         index += 1;

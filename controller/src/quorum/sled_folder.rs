@@ -17,21 +17,21 @@ use std::time::Duration;
 
 use host::{Disk, EntryKind};
 
-use super::trouble::on_own_files;
-use super::types::damaged;
+use super::trouble::classify_io_error;
+use super::types::corrupt_data;
 
 /// Segments are this large, so that no value goes to a file of its own.
 pub const SEGMENT_BYTES: usize = 4 * 1024 * 1024;
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
 const LOCK_TRIES: u32 = 200;
-const LOCK_PAUSE: Duration = Duration::from_millis(10);
+const LOCK_BACKOFF: Duration = Duration::from_millis(10);
 
 /// Where the next store is written.
-pub fn next(dir: &Path) -> PathBuf {
+pub fn next_dir(dir: &Path) -> PathBuf {
     dir.with_extension("next")
 }
 
-fn last(dir: &Path) -> PathBuf {
+fn previous_dir(dir: &Path) -> PathBuf {
     dir.with_extension("last")
 }
 
@@ -39,14 +39,14 @@ fn last(dir: &Path) -> PathBuf {
 ///
 /// # Errors
 /// The disk's.
-pub fn settle(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
-    for whole in [next(dir), last(dir)] {
-        if disk.exists(&whole)? && !disk.exists(dir)? && disk.exists(&last(dir))? {
+pub fn recover_swap(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    for whole in [next_dir(dir), previous_dir(dir)] {
+        if disk.exists(&whole)? && !disk.exists(dir)? && disk.exists(&previous_dir(dir))? {
             disk.rename(&whole, dir)?;
             sync_parent(disk, dir)?;
         }
     }
-    for left_over in [next(dir), last(dir)] {
+    for left_over in [next_dir(dir), previous_dir(dir)] {
         if disk.exists(&left_over)? {
             disk.remove_dir_all(&left_over)?;
         }
@@ -58,15 +58,15 @@ pub fn settle(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// The disk's; the present one is then where it was.
-pub fn replace(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
-    if disk.exists(&last(dir))? {
-        disk.remove_dir_all(&last(dir))?;
+pub fn swap(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    if disk.exists(&previous_dir(dir))? {
+        disk.remove_dir_all(&previous_dir(dir))?;
     }
-    disk.rename(dir, &last(dir))?;
-    if let Err(fault) = sync_parent(disk, dir).and_then(|()| disk.rename(&next(dir), dir)) {
-        if disk.rename(&last(dir), dir).is_err() {
+    disk.rename(dir, &previous_dir(dir))?;
+    if let Err(fault) = sync_parent(disk, dir).and_then(|()| disk.rename(&next_dir(dir), dir)) {
+        if disk.rename(&previous_dir(dir), dir).is_err() {
             // The present one goes on under the name that it has, and the next start must not take the other for it.
-            disk.remove_dir_all(&next(dir))?;
+            disk.remove_dir_all(&next_dir(dir))?;
         }
         return Err(fault);
     }
@@ -83,11 +83,11 @@ pub fn sync_parent(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
 
 /// Removes the notes that sled makes at a start and did not finish, on a full disk or killed: it would take one for the
 /// newest that it has, and the store for damaged.
-fn clear_unfinished(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+fn remove_unfinished(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     if !disk.exists(dir)? {
         return Ok(());
     }
-    for entry in disk.list(dir).map_err(on_own_files)? {
+    for entry in disk.list(dir).map_err(classify_io_error)? {
         if entry.name.ends_with(".generating") && entry.kind == EntryKind::File {
             disk.remove_file(&dir.join(entry.name))?;
         }
@@ -102,7 +102,7 @@ fn clear_unfinished(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
 /// # Errors
 /// `InvalidData` if the store is damaged; the disk's otherwise.
 pub fn open(disk: &dyn Disk, dir: &Path) -> io::Result<(sled::Db, sled::Tree)> {
-    clear_unfinished(disk, dir)?;
+    remove_unfinished(disk, dir)?;
     let config = sled::Config::new()
         .path(dir)
         .segment_size(SEGMENT_BYTES)
@@ -111,7 +111,7 @@ pub fn open(disk: &dyn Disk, dir: &Path) -> io::Result<(sled::Db, sled::Tree)> {
         .mode(sled::Mode::HighThroughput);
     let mut tries = 1;
     loop {
-        let result = caught(|| {
+        let result = call_sled(|| {
             let db = config.open()?;
             let tree = db.open_tree("raft")?;
             Ok((db, tree))
@@ -119,7 +119,7 @@ pub fn open(disk: &dyn Disk, dir: &Path) -> io::Result<(sled::Db, sled::Tree)> {
         match result {
             Err(fault) if tries < LOCK_TRIES && fault.kind() == io::ErrorKind::WouldBlock => {
                 tries += 1;
-                std::thread::sleep(LOCK_PAUSE);
+                std::thread::sleep(LOCK_BACKOFF);
             }
             done => return done,
         }
@@ -134,15 +134,15 @@ pub fn close<T>(open: T) {
 }
 
 /// Runs a call into sled; its errors and panics become IO errors, of the kind `InvalidData` if they speak of damage.
-pub fn caught<T>(call: impl FnOnce() -> sled::Result<T>) -> io::Result<T> {
+pub fn call_sled<T>(call: impl FnOnce() -> sled::Result<T>) -> io::Result<T> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(result) => result.map_err(|error| match error {
             // One that came up on a thread of sled's is handed on as its description.
-            sled::Error::Io(fault) => on_own_files(answer_in(&fault.to_string()).unwrap_or(fault)),
+            sled::Error::Io(fault) => classify_io_error(parse_os_error(&fault.to_string()).unwrap_or(fault)),
             // Sled answers with a bug of its own when one of its threads has died.
             sled::Error::ReportableBug(_) => io::Error::other(error),
             // The others say that a file is not what was written: always with the same settings, by this release.
-            _ => damaged(&error.to_string()),
+            _ => corrupt_data(&error.to_string()),
         }),
         Err(panic) => {
             let text = panic
@@ -150,22 +150,22 @@ pub fn caught<T>(call: impl FnOnce() -> sled::Result<T>) -> io::Result<T> {
                 .map(String::as_str)
                 .or_else(|| panic.downcast_ref::<&str>().copied())
                 .unwrap_or("a panic without words");
-            Err(judged(text))
+            Err(classify_panic(text))
         }
     }
 }
 
 /// What sled panics with is damage that it did not foresee, or an answer of the machine that it took for granted.
-fn judged(panic: &str) -> io::Error {
-    match answer_in(panic) {
-        Some(fault) => on_own_files(fault),
+fn classify_panic(panic: &str) -> io::Error {
+    match parse_os_error(panic) {
+        Some(fault) => classify_io_error(fault),
         None if panic.contains("failed to allocate") => io::ErrorKind::OutOfMemory.into(),
-        None => damaged(&format!("the store is damaged beyond reading: {panic}")),
+        None => corrupt_data(&format!("the store is damaged beyond reading: {panic}")),
     }
 }
 
 /// The operating system's answer that a text describes.
-fn answer_in(text: &str) -> Option<io::Error> {
+fn parse_os_error(text: &str) -> Option<io::Error> {
     let (_, rest) = text.split_once("Os { code: ")?;
     let code = rest.split(',').next()?.parse().ok()?;
     Some(io::Error::from_raw_os_error(code))
@@ -194,14 +194,14 @@ mod tests {
         ] {
             let names = [
                 (present, raft.clone(), "present"),
-                (following, next(&raft), "following"),
-                (previous, last(&raft), "previous"),
+                (following, next_dir(&raft), "following"),
+                (previous, previous_dir(&raft), "previous"),
             ];
             for (_, path, marker) in names.iter().filter(|(there, ..)| *there) {
                 folder(path, marker);
             }
 
-            settle(&OsDisk, &raft).unwrap();
+            recover_swap(&OsDisk, &raft).unwrap();
 
             assert!(OsDisk.exists(&raft.join(counts)).unwrap(), "{counts} counts");
             assert_eq!(OsDisk.list(dir.path()).unwrap().len(), 1);
@@ -214,7 +214,10 @@ mod tests {
         let full =
             "called `Result::unwrap()` on an `Err` value: Os { code: 28, kind: StorageFull, message: \"x\" }";
 
-        assert_eq!(judged(full).kind(), io::ErrorKind::StorageFull);
-        assert_eq!(judged("index out of bounds").kind(), io::ErrorKind::InvalidData);
+        assert_eq!(classify_panic(full).kind(), io::ErrorKind::StorageFull);
+        assert_eq!(
+            classify_panic("index out of bounds").kind(),
+            io::ErrorKind::InvalidData
+        );
     }
 }

@@ -14,25 +14,25 @@ use std::time::Duration;
 use bytes::{BufMut, Bytes, BytesMut};
 use host::{Disk, EntryKind, OpenMode};
 
-use super::trouble::{is_full, next_step, on_own_files};
-use super::types::{SnapshotMeta, damaged, decode_snapshot_meta, encode_snapshot_meta};
-use super::written_again::write_again;
-use crate::frames::{Reader, Writer};
+use super::trouble::{classify_io_error, is_disk_full, operator_hint};
+use super::types::{SnapshotMeta, corrupt_data, decode_snapshot_meta, encode_snapshot_meta};
+use super::written_again::rewrite_file;
+use crate::frames::{FrameReader, FrameWriter};
 
 const MAGIC: &[u8; 8] = b"MRSNAP01";
 const SUFFIX: &str = ".snapshot";
 /// The newest, and the one before it for a reader that is still on its way.
-const KEPT: usize = 2;
+const RETAINED_SNAPSHOTS: usize = 2;
 /// What a snapshot that cannot be read is called, so that no other has to give way to it.
-const DAMAGED: &str = ".damaged";
+const DAMAGED_SUFFIX: &str = ".damaged";
 /// Pause between two attempts at what the disk or the process lacked something for.
-const ATTEMPT_PAUSE: Duration = Duration::from_secs(1);
+const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 /// Who waits long is told of again after so many.
-const ATTEMPTS_UNTOLD: u32 = 60;
+const ATTEMPTS_PER_WARNING: u32 = 60;
 
 /// The records that an image adds up from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Dump {
+pub struct SnapshotContents {
     /// The image's next offset.
     pub next_offset: i64,
     /// Term of the batch before it.
@@ -49,41 +49,41 @@ pub struct SnapshotFile {
 }
 
 /// A snapshot with what it stands for and holds.
-pub type Newest = (SnapshotMeta, SnapshotFile, Dump);
+pub type LoadedSnapshot = (SnapshotMeta, SnapshotFile, SnapshotContents);
 
 /// Where work that blocks on the disk is done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DiskWork {
+pub enum BlockingMode {
     /// On threads of their own, off the runtime's workers.
     Threads,
     /// Where it comes up: for a disk in memory, whose simulation no thread may disturb.
-    InPlace,
+    Inline,
 }
 
 /// The directory of snapshots of one node.
 #[derive(Clone, Debug)]
-pub struct Snapshots {
+pub struct SnapshotStore {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
-    work: DiskWork,
+    mode: BlockingMode,
 }
 
-impl Snapshots {
+impl SnapshotStore {
     /// Opens the directory and clears away what was never finished.
     ///
     /// # Errors
     /// The disk's.
-    pub fn open(disk: Arc<dyn Disk>, dir: &Path, work: DiskWork) -> io::Result<Snapshots> {
-        disk.create_dir_all(dir).map_err(on_own_files)?;
-        for entry in disk.list(dir).map_err(on_own_files)? {
+    pub fn open(disk: Arc<dyn Disk>, dir: &Path, work: BlockingMode) -> io::Result<SnapshotStore> {
+        disk.create_dir_all(dir).map_err(classify_io_error)?;
+        for entry in disk.list(dir).map_err(classify_io_error)? {
             if entry.name.ends_with(".incoming") && entry.kind == EntryKind::File {
                 disk.remove_file(&dir.join(entry.name))?;
             }
         }
-        Ok(Snapshots {
+        Ok(SnapshotStore {
             disk,
             dir: dir.to_owned(),
-            work,
+            mode: work,
         })
     }
 
@@ -95,9 +95,9 @@ impl Snapshots {
         &self,
         work: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        match self.work {
-            DiskWork::InPlace => work(),
-            DiskWork::Threads => tokio::task::spawn_blocking(work)
+        match self.mode {
+            BlockingMode::Inline => work(),
+            BlockingMode::Threads => tokio::task::spawn_blocking(work)
                 .await
                 .unwrap_or_else(|error| Err(io::Error::other(error))),
         }
@@ -108,9 +108,9 @@ impl Snapshots {
     ///
     /// # Errors
     /// The work's, when it speaks of damage.
-    pub async fn patiently<T: Send + 'static>(
+    pub async fn blocking_with_retry<T: Send + 'static>(
         &self,
-        work: impl Fn(&Snapshots) -> io::Result<T> + Send + Sync + 'static,
+        work: impl Fn(&SnapshotStore) -> io::Result<T> + Send + Sync + 'static,
     ) -> io::Result<T> {
         let work = Arc::new(work);
         let mut attempts = 0_u32;
@@ -120,17 +120,17 @@ impl Snapshots {
                 Err(fault) if fault.kind() != io::ErrorKind::InvalidData => fault,
                 done => return done,
             };
-            if attempts.is_multiple_of(ATTEMPTS_UNTOLD) {
-                let next_step = next_step(&fault);
+            if attempts.is_multiple_of(ATTEMPTS_PER_WARNING) {
+                let next_step = operator_hint(&fault);
                 tracing::warn!(%fault, next_step, "a snapshot of the metadata cannot be written for now");
             }
             attempts += 1;
-            tokio::time::sleep(ATTEMPT_PAUSE).await;
+            tokio::time::sleep(RETRY_BACKOFF).await;
         }
     }
 
     /// The size of the newest snapshot; 0 if there is none.
-    pub async fn newest_bytes(&self) -> u64 {
+    pub async fn latest_size_bytes(&self) -> u64 {
         let (disk, dir) = (self.disk.clone(), self.dir.clone());
         let listed = self.blocking(move || disk.list(&dir)).await.unwrap_or_default();
         let newest = listed.iter().rfind(|entry| entry.name.ends_with(SUFFIX));
@@ -147,19 +147,19 @@ impl Snapshots {
     ///
     /// # Errors
     /// `InvalidData` if there are snapshots and none can be read; the disk's otherwise.
-    pub fn newest(&self) -> io::Result<Option<Newest>> {
+    pub fn load_latest(&self) -> io::Result<Option<LoadedSnapshot>> {
         let mut unreadable = Vec::new();
         for name in self.names()?.into_iter().rev() {
             let path = self.dir.join(&name);
             match read(self.disk.as_ref(), &path) {
-                Ok((meta, dump)) => {
+                Ok((meta, contents)) => {
                     for damaged in unreadable {
-                        let kept_as = self.dir.join(format!("{damaged}{DAMAGED}"));
+                        let kept_as = self.dir.join(format!("{damaged}{DAMAGED_SUFFIX}"));
                         self.disk.rename(&self.dir.join(damaged), &kept_as)?;
                     }
-                    write_again(self.disk.as_ref(), &path)?;
+                    rewrite_file(self.disk.as_ref(), &path)?;
                     self.disk.sync_dir(&self.dir)?;
-                    return Ok(Some((meta, SnapshotFile { path }, dump)));
+                    return Ok(Some((meta, SnapshotFile { path }, contents)));
                 }
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                     tracing::warn!(snapshot = name, %error, "a snapshot cannot be read");
@@ -170,7 +170,9 @@ impl Snapshots {
         }
         match unreadable.first() {
             None => Ok(None),
-            Some(name) => Err(damaged(&format!("no snapshot can be read, the newest is {name}"))),
+            Some(name) => Err(corrupt_data(&format!(
+                "no snapshot can be read, the newest is {name}"
+            ))),
         }
     }
 
@@ -178,30 +180,30 @@ impl Snapshots {
     ///
     /// # Errors
     /// The disk's; no snapshot is then there.
-    pub fn write(&self, meta: &SnapshotMeta, dump: &Dump) -> io::Result<SnapshotFile> {
-        let incoming = self.incoming("own");
-        let written = self.write_to(&incoming, meta, dump);
+    pub fn write(&self, meta: &SnapshotMeta, contents: &SnapshotContents) -> io::Result<SnapshotFile> {
+        let temp_path = self.temp_path("own");
+        let written = self.write_to(&temp_path, meta, contents);
         if let Err(fault) = written {
             // What it took is given back first; the older snapshot serves nobody who could not take the newest.
-            self.discard(&incoming)?;
-            if is_full(&fault) {
-                self.keep_only(1)?;
+            self.discard(&temp_path)?;
+            if is_disk_full(&fault) {
+                self.retain_latest(1)?;
             }
             return Err(fault);
         }
-        self.adopt(meta, &incoming)
+        self.finalize(meta, &temp_path)
     }
 
-    fn write_to(&self, incoming: &Path, meta: &SnapshotMeta, dump: &Dump) -> io::Result<()> {
-        let mut out = Writer::begin(self.disk.open(incoming, OpenMode::CreateOrWrite)?, MAGIC)?;
-        out.put(&encode_snapshot_meta(meta))?;
+    fn write_to(&self, temp_path: &Path, meta: &SnapshotMeta, contents: &SnapshotContents) -> io::Result<()> {
+        let mut out = FrameWriter::create(self.disk.open(temp_path, OpenMode::CreateOrWrite)?, MAGIC)?;
+        out.write_frame(&encode_snapshot_meta(meta))?;
         let mut position = BytesMut::new();
-        position.put_i64(dump.next_offset);
-        position.put_u64(dump.last_term);
-        position.put_u64(dump.records.len() as u64);
-        out.put(&position)?;
-        for record in &dump.records {
-            out.put(record)?;
+        position.put_i64(contents.next_offset);
+        position.put_u64(contents.last_term);
+        position.put_u64(contents.records.len() as u64);
+        out.write_frame(&position)?;
+        for record in &contents.records {
+            out.write_frame(record)?;
         }
         out.sync()
     }
@@ -210,18 +212,18 @@ impl Snapshots {
     ///
     /// # Errors
     /// The disk's.
-    pub fn adopt(&self, meta: &SnapshotMeta, from: &Path) -> io::Result<SnapshotFile> {
+    pub fn finalize(&self, meta: &SnapshotMeta, from: &Path) -> io::Result<SnapshotFile> {
         let path = self.dir.join(file_name(meta));
         // An attempt that failed may have come as far as the name.
         if self.disk.exists(from)? {
             self.disk.rename(from, &path)?;
         }
         self.disk.sync_dir(&self.dir)?;
-        self.keep_only(KEPT)?;
+        self.retain_latest(RETAINED_SNAPSHOTS)?;
         Ok(SnapshotFile { path })
     }
 
-    fn keep_only(&self, count: usize) -> io::Result<()> {
+    fn retain_latest(&self, count: usize) -> io::Result<()> {
         for old in self.names()?.iter().rev().skip(count) {
             self.disk.remove_file(&self.dir.join(old))?;
         }
@@ -229,16 +231,16 @@ impl Snapshots {
     }
 
     /// Where a snapshot that comes from elsewhere is put together.
-    pub fn incoming(&self, whose: &str) -> PathBuf {
-        self.dir.join(format!("{whose}.incoming"))
+    pub fn temp_path(&self, name: &str) -> PathBuf {
+        self.dir.join(format!("{name}.incoming"))
     }
 
     /// Drops a file that was put together and did not become a snapshot, if it is still there.
     ///
     /// # Errors
     /// The disk's.
-    pub fn discard(&self, incoming: &Path) -> io::Result<()> {
-        match self.disk.remove_file(incoming) {
+    pub fn discard(&self, temp_path: &Path) -> io::Result<()> {
+        match self.disk.remove_file(temp_path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             result => result,
         }
@@ -248,7 +250,7 @@ impl Snapshots {
     ///
     /// # Errors
     /// `InvalidData` if it is not exactly what was written; the disk's otherwise.
-    pub fn read(&self, path: &Path) -> io::Result<(SnapshotMeta, Dump)> {
+    pub fn read(&self, path: &Path) -> io::Result<(SnapshotMeta, SnapshotContents)> {
         read(self.disk.as_ref(), path)
     }
 
@@ -270,17 +272,17 @@ fn file_name(meta: &SnapshotMeta) -> String {
     format!("{index:020}-{term:010}{SUFFIX}")
 }
 
-fn read(disk: &dyn Disk, path: &Path) -> io::Result<(SnapshotMeta, Dump)> {
-    let file = disk.open(path, OpenMode::Read).map_err(on_own_files)?;
-    let mut frames = Reader::open(file, MAGIC).map_err(cut_short)?;
-    let mut frame = || frames.frame().map_err(cut_short);
+fn read(disk: &dyn Disk, path: &Path) -> io::Result<(SnapshotMeta, SnapshotContents)> {
+    let file = disk.open(path, OpenMode::Read).map_err(classify_io_error)?;
+    let mut frames = FrameReader::open(file, MAGIC).map_err(classify_read_error)?;
+    let mut frame = || frames.read_frame().map_err(classify_read_error);
     let meta = decode_snapshot_meta(&frame()?)?;
     let position = frame()?;
     let word = |from: usize| {
         let bytes = position.get(from..).and_then(|rest| rest.first_chunk::<8>());
         bytes
             .copied()
-            .ok_or_else(|| damaged("a snapshot without its position"))
+            .ok_or_else(|| corrupt_data("a snapshot without its position"))
     };
     let next_offset = i64::from_be_bytes(word(0)?);
     let last_term = u64::from_be_bytes(word(8)?);
@@ -290,20 +292,20 @@ fn read(disk: &dyn Disk, path: &Path) -> io::Result<(SnapshotMeta, Dump)> {
         records.push(frame()?);
     }
     if !frames.is_at_end() {
-        return Err(damaged("a snapshot with bytes behind its end"));
+        return Err(corrupt_data("a snapshot with bytes behind its end"));
     }
-    let dump = Dump {
+    let contents = SnapshotContents {
         next_offset,
         last_term,
         records,
     };
-    Ok((meta, dump))
+    Ok((meta, contents))
 }
 
-fn cut_short(error: io::Error) -> io::Error {
+fn classify_read_error(error: io::Error) -> io::Error {
     match error.kind() {
-        io::ErrorKind::UnexpectedEof => damaged("a snapshot that is cut short"),
-        _ => on_own_files(error),
+        io::ErrorKind::UnexpectedEof => corrupt_data("a snapshot that is cut short"),
+        _ => classify_io_error(error),
     }
 }
 
@@ -313,8 +315,8 @@ mod tests {
     use super::*;
     use host::{OsDisk, SimDisk};
 
-    fn snapshots(dir: &Path) -> Snapshots {
-        Snapshots::open(Arc::new(OsDisk), dir, DiskWork::Threads).unwrap()
+    fn snapshots(dir: &Path) -> SnapshotStore {
+        SnapshotStore::open(Arc::new(OsDisk), dir, BlockingMode::Threads).unwrap()
     }
 
     fn meta(term: u64, index: u64) -> SnapshotMeta {
@@ -324,8 +326,8 @@ mod tests {
         }
     }
 
-    fn dump(marker: u8) -> Dump {
-        Dump {
+    fn contents(marker: u8) -> SnapshotContents {
+        SnapshotContents {
             next_offset: i64::from(marker),
             last_term: 3,
             records: vec![Bytes::from(vec![marker; 700]), Bytes::new()],
@@ -338,27 +340,27 @@ mod tests {
         for index in [5, 9, 100] {
             let marker = u8::try_from(index).unwrap();
             snapshots(dir.path())
-                .write(&meta(2, index), &dump(marker))
+                .write(&meta(2, index), &contents(marker))
                 .unwrap();
         }
 
-        let (found, _, held) = snapshots(dir.path()).newest().unwrap().unwrap();
+        let (probe, _, current) = snapshots(dir.path()).load_latest().unwrap().unwrap();
 
-        assert_eq!((found, held), (meta(2, 100), dump(100)));
-        assert_eq!(snapshots(dir.path()).names().unwrap().len(), KEPT);
+        assert_eq!((probe, current), (meta(2, 100), contents(100)));
+        assert_eq!(snapshots(dir.path()).names().unwrap().len(), RETAINED_SNAPSHOTS);
     }
 
     #[test]
     fn a_damaged_snapshot_yields_to_the_one_before_it() {
         let dir = tempfile::tempdir().unwrap();
-        snapshots(dir.path()).write(&meta(2, 5), &dump(5)).unwrap();
-        let newest = snapshots(dir.path()).write(&meta(2, 9), &dump(9)).unwrap();
+        snapshots(dir.path()).write(&meta(2, 5), &contents(5)).unwrap();
+        let newest = snapshots(dir.path()).write(&meta(2, 9), &contents(9)).unwrap();
         let file = OsDisk.open(&newest.path, OpenMode::Write).unwrap();
         file.set_len(file.len().unwrap() - 1).unwrap();
 
-        let (found, _, held) = snapshots(dir.path()).newest().unwrap().unwrap();
+        let (probe, _, current) = snapshots(dir.path()).load_latest().unwrap().unwrap();
 
-        assert_eq!((found, held), (meta(2, 5), dump(5)));
+        assert_eq!((probe, current), (meta(2, 5), contents(5)));
     }
 
     /// The consensus library ends at the first error, and the controller with it.
@@ -366,9 +368,10 @@ mod tests {
     async fn a_snapshot_that_finds_no_room_is_written_once_there_is_some() {
         let disk = SimDisk::new();
         let dir = Path::new("/log/snapshots");
-        let snapshots = Snapshots::open(Arc::new(disk.clone()), dir, DiskWork::InPlace).unwrap();
+        let snapshots = SnapshotStore::open(Arc::new(disk.clone()), dir, BlockingMode::Inline).unwrap();
         disk.set_capacity(Some(100));
-        let writing = snapshots.patiently(|snapshots: &Snapshots| snapshots.write(&meta(2, 5), &dump(5)));
+        let writing = snapshots
+            .blocking_with_retry(|snapshots: &SnapshotStore| snapshots.write(&meta(2, 5), &contents(5)));
         let room = async {
             tokio::time::sleep(Duration::from_secs(90)).await;
             assert_eq!(snapshots.names().unwrap(), [""; 0]);
@@ -378,7 +381,7 @@ mod tests {
         let (written, ()) = tokio::join!(writing, room);
 
         written.unwrap();
-        assert_eq!(snapshots.newest().unwrap().unwrap().2, dump(5));
+        assert_eq!(snapshots.load_latest().unwrap().unwrap().2, contents(5));
     }
 
     #[test]
@@ -394,7 +397,7 @@ mod tests {
             )
             .unwrap();
 
-        let refused = snapshots(dir.path()).newest().unwrap_err();
+        let refused = snapshots(dir.path()).load_latest().unwrap_err();
 
         assert_eq!(refused.kind(), io::ErrorKind::InvalidData);
     }

@@ -10,14 +10,14 @@ use ids::{ControllerId, Term};
 use openraft::ServerState;
 use openraft::async_runtime::{Instant, WatchReceiver};
 
-use super::caught_up::answered_at;
-use super::member::Quorum;
-use super::seating::seats_in;
-use super::types::{Metrics, TypeConfig, position, raft_id, wire_id};
+use super::caught_up::last_response_at;
+use super::member::RaftNode;
+use super::seating::decode_members;
+use super::types::{RaftMetrics, TypeConfig, position, raft_id, wire_id};
 
 /// What a member does at present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum RaftRole {
     /// It leads the term.
     Leader,
     /// It follows, or looks for a leader.
@@ -28,7 +28,7 @@ pub enum Role {
     Learner,
 }
 
-impl Role {
+impl RaftRole {
     /// For people.
     #[must_use]
     pub fn as_str(self) -> &'static str {
@@ -43,9 +43,9 @@ impl Role {
 
 /// One look at the quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub struct QuorumStatus {
     /// This member's.
-    pub role: Role,
+    pub role: RaftRole,
     /// The newest term known.
     pub term: Term,
     /// Leader of the term, with its configured or known address.
@@ -57,79 +57,79 @@ pub struct Standing {
     pub acknowledged_ago: Option<Duration>,
 }
 
-impl Standing {
+impl QuorumStatus {
     /// The term that this node leads, if it leads.
     #[must_use]
-    pub fn leads(&self) -> Option<Term> {
-        (self.role == Role::Leader).then_some(self.term)
+    pub fn leader_term(&self) -> Option<Term> {
+        (self.role == RaftRole::Leader).then_some(self.term)
     }
 }
 
 /// A member of the quorum as the status shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
+pub struct MemberStatus {
     /// Which.
     pub id: ControllerId,
     /// Whether it has a vote, or is still learning.
-    pub votes: bool,
+    pub is_voter: bool,
     /// Whether it has lost its vote at an operator's word.
     pub is_removed: bool,
     /// Whether it is to have a vote, unlike one that only observes.
-    pub is_to_vote: bool,
+    pub is_desired_voter: bool,
     /// host:port.
     pub address: String,
     /// Base64url id of its data directory.
     pub directory: String,
     /// How far it is.
-    pub progress: Progress,
+    pub progress: ReplicationProgress,
 }
 
 /// How far a member is. Nothing is known of the others by whoever does not lead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Progress {
+pub struct ReplicationProgress {
     /// The position up to which it is known to hold the log.
     pub matched: Option<u64>,
     /// How long ago it answered last; zero for the leader itself.
-    pub answered_ago: Option<Duration>,
+    pub last_response_ago: Option<Duration>,
     /// How long ago it last had everything that was in the log when it was asked before.
     pub caught_up_ago: Option<Duration>,
 }
 
 /// Wakes up when the standing may have changed.
-pub struct Changes {
-    metrics: openraft::alias::WatchReceiverOf<TypeConfig, Metrics>,
+pub struct StatusChanges {
+    metrics: openraft::alias::WatchReceiverOf<TypeConfig, RaftMetrics>,
 }
 
-impl Changes {
-    /// Waits for the next change. Never returns once the consensus core has ended: [`Quorum::died`] tells.
-    pub async fn next(&mut self) {
+impl StatusChanges {
+    /// Waits for the next change. Never returns once the consensus core has ended: [`RaftNode::wait_for_failure`] tells.
+    pub async fn changed(&mut self) {
         if self.metrics.changed().await.is_err() {
             std::future::pending::<()>().await;
         }
     }
 }
 
-impl Quorum {
+impl RaftNode {
     /// How it stands now.
-    pub fn standing(&self) -> Standing {
+    pub fn status(&self) -> QuorumStatus {
         let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
-        let led_by_me = seen.state == ServerState::Leader && seen.vote.committed;
-        let role = match seen.state {
-            ServerState::Leader if led_by_me => Role::Leader,
-            ServerState::Candidate | ServerState::Leader => Role::Candidate,
-            ServerState::Follower => Role::Follower,
-            ServerState::Learner | ServerState::Shutdown => Role::Learner,
+        let raft_metrics = metrics.borrow_watched();
+        let is_leader = raft_metrics.state == ServerState::Leader && raft_metrics.vote.committed;
+        let role = match raft_metrics.state {
+            ServerState::Leader if is_leader => RaftRole::Leader,
+            ServerState::Candidate | ServerState::Leader => RaftRole::Candidate,
+            ServerState::Follower => RaftRole::Follower,
+            ServerState::Learner | ServerState::Shutdown => RaftRole::Learner,
         };
-        Standing {
+        QuorumStatus {
             role,
-            term: Term(seen.current_term),
-            leader: seen
+            term: Term(raft_metrics.current_term),
+            leader: raft_metrics
                 .current_leader
                 .map(|id| ControllerId(wire_id(id)))
                 .map(|id| (id, self.address_of(id).unwrap_or_default())),
-            log_end: seen.last_log_index.map_or(0, |index| index + 1),
-            acknowledged_ago: led_by_me.then(|| self.acknowledged_ago(&seen)).flatten(),
+            log_end: raft_metrics.last_log_index.map_or(0, |index| index + 1),
+            acknowledged_ago: is_leader.then(|| self.acknowledged_ago(&raft_metrics)).flatten(),
         }
     }
 
@@ -145,8 +145,8 @@ impl Quorum {
     }
 
     /// Wakes up when the standing may have changed.
-    pub fn changes(&self) -> Changes {
-        Changes {
+    pub fn watch_status(&self) -> StatusChanges {
+        StatusChanges {
             metrics: self.raft.metrics(),
         }
     }
@@ -154,41 +154,44 @@ impl Quorum {
     /// Whether this node leads a majority of live voters, `without` not counted among the living.
     pub(super) fn leads_live_quorum(&self, without: Option<u64>) -> bool {
         let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
-        seen.state == ServerState::Leader && seen.vote.committed && self.majority_answers(&seen, without)
+        let raft_metrics = metrics.borrow_watched();
+        raft_metrics.state == ServerState::Leader
+            && raft_metrics.vote.committed
+            && self.has_responsive_majority(&raft_metrics, without)
     }
 
-    fn acknowledged_ago(&self, seen: &Metrics) -> Option<Duration> {
-        let mut voters = seen.membership_config.voter_ids();
-        if voters.next() == Some(self.addressing.me()) && voters.next().is_none() {
+    fn acknowledged_ago(&self, raft_metrics: &RaftMetrics) -> Option<Duration> {
+        let mut voters = raft_metrics.membership_config.voter_ids();
+        if voters.next() == Some(self.peers.me()) && voters.next().is_none() {
             return Some(Duration::ZERO);
         }
-        seen.last_quorum_acked.as_ref().map(|sent| sent.elapsed())
+        raft_metrics.last_quorum_acked.as_ref().map(|sent| sent.elapsed())
     }
 
-    fn majority_answers(&self, seen: &Metrics, without: Option<u64>) -> bool {
-        let voters: Vec<u64> = seen.membership_config.voter_ids().collect();
+    fn has_responsive_majority(&self, raft_metrics: &RaftMetrics, without: Option<u64>) -> bool {
+        let voters: Vec<u64> = raft_metrics.membership_config.voter_ids().collect();
         let live = voters
             .iter()
             .filter(|id| Some(**id) != without)
-            .filter(|id| self.answers(seen, **id))
+            .filter(|id| self.is_responsive(raft_metrics, **id))
             .count();
         voters.len() < 2 * live
     }
 
     /// Whether a member answers this leader's heartbeats.
-    pub(super) fn answers(&self, seen: &Metrics, id: u64) -> bool {
-        id == self.addressing.me()
-            || answered_at(seen, id).is_some_and(|last| last.elapsed() < self.timing.election_longest)
+    pub(super) fn is_responsive(&self, raft_metrics: &RaftMetrics, id: u64) -> bool {
+        id == self.peers.me()
+            || last_response_at(raft_metrics, id)
+                .is_some_and(|last| last.elapsed() < self.timing.election_timeout_max)
     }
 
     pub(super) fn address_of(&self, id: ControllerId) -> Option<String> {
-        self.addressing.whereabouts().address(id).cloned()
+        self.peers.address_book().address(id).cloned()
     }
 
     /// The seats, as they are committed.
-    pub fn seats(&self) -> QuorumMembers {
-        seats_in(
+    pub fn committed_members(&self) -> QuorumMembers {
+        decode_members(
             self.raft
                 .metrics()
                 .borrow_watched()
@@ -198,46 +201,49 @@ impl Quorum {
     }
 
     /// Remembers who has caught up. To be called whenever something may have changed.
-    pub fn note_progress(&self) {
+    pub fn update_progress(&self) {
         let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
-        self.caught_up.lock().look(&seen);
+        let raft_metrics = metrics.borrow_watched();
+        self.caught_up.lock().update(&raft_metrics);
     }
 
     /// The members, by the last membership that is committed: one that is not may still come to nothing.
-    pub fn members(&self) -> Vec<Member> {
+    pub fn member_statuses(&self) -> Vec<MemberStatus> {
         let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
-        seats_in(seen.committed_membership_config.membership())
+        let raft_metrics = metrics.borrow_watched();
+        decode_members(raft_metrics.committed_membership_config.membership())
             .into_iter()
-            .map(|(id, seat)| Member {
+            .map(|(id, member)| MemberStatus {
                 id,
-                votes: seat.role == MemberRole::Voter,
-                is_to_vote: seat.desired_role == DesiredRole::Vote,
-                is_removed: seat.role != MemberRole::Voter && seat.desired_role == DesiredRole::Removed,
-                address: self.address_of(id).unwrap_or(seat.address),
-                directory: seat.directory,
-                progress: self.progress_of(&seen, raft_id(id)),
+                is_voter: member.role == MemberRole::Voter,
+                is_desired_voter: member.desired_role == DesiredRole::Vote,
+                is_removed: member.role != MemberRole::Voter && member.desired_role == DesiredRole::Removed,
+                address: self.address_of(id).unwrap_or(member.address),
+                directory: member.directory,
+                progress: self.progress_of(&raft_metrics, raft_id(id)),
             })
             .collect()
     }
 
-    fn progress_of(&self, seen: &Metrics, id: u64) -> Progress {
-        if seen.state != ServerState::Leader || !seen.vote.committed {
-            return Progress::default();
+    fn progress_of(&self, raft_metrics: &RaftMetrics, id: u64) -> ReplicationProgress {
+        if raft_metrics.state != ServerState::Leader || !raft_metrics.vote.committed {
+            return ReplicationProgress::default();
         }
-        if id == self.addressing.me() {
-            return Progress {
-                matched: Some(seen.last_log_index.map_or(0, |index| index + 1)),
-                answered_ago: Some(Duration::ZERO),
+        if id == self.peers.me() {
+            return ReplicationProgress {
+                matched: Some(raft_metrics.last_log_index.map_or(0, |index| index + 1)),
+                last_response_ago: Some(Duration::ZERO),
                 caught_up_ago: Some(Duration::ZERO),
             };
         }
-        let matched = seen.replication.as_ref().and_then(|progress| progress.get(&id));
-        Progress {
+        let matched = raft_metrics
+            .replication
+            .as_ref()
+            .and_then(|progress| progress.get(&id));
+        ReplicationProgress {
             matched: Some(position(matched.copied().flatten())),
-            answered_ago: answered_at(seen, id).map(|last| last.elapsed()),
-            caught_up_ago: self.caught_up.lock().last(id).map(|at| at.elapsed()),
+            last_response_ago: last_response_at(raft_metrics, id).map(|last| last.elapsed()),
+            caught_up_ago: self.caught_up.lock().last_caught_up(id).map(|at| at.elapsed()),
         }
     }
 }

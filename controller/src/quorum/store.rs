@@ -1,4 +1,4 @@
-//! The log as the consensus library sees it: reads from memory, writes through the [`Writer`].
+//! The log as the consensus library sees it: reads from memory, writes through the [`StoreWriter`].
 //!
 //! Opening it decides whether the store may be trusted. Must not start on a log with a hole, below its floor, or
 //! behind its snapshot.
@@ -17,11 +17,11 @@ use openraft::{EntryPayload, OptionalSend};
 use parking_lot::RwLock;
 use tokio::sync::oneshot;
 
-use super::floor::{Floor, FloorFile};
-use super::log_backend::{COMMITTED, Contents, Loaded, LogBackend, PURGED, VOTE};
-use super::trouble::next_step;
+use super::floor::{FloorFile, StoreFloor};
+use super::log_backend::{COMMITTED, LoadedLog, LogBackend, LogContents, PURGED, VOTE};
+use super::trouble::operator_hint;
 use super::types::{Entry, LogId, TypeConfig, Vote, decode_entry, decode_log_id, decode_vote, encode_shared};
-use super::writer::{Change, Done, Writer};
+use super::writer::{StoreChange, StoreWriter, WriteCallback};
 
 /// What one replication message may carry, unless a single entry is larger.
 const MESSAGE_BYTES_MAX: usize = 1024 * 1024;
@@ -30,31 +30,31 @@ const TAIL_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Why a store may not be started on.
 #[derive(Debug)]
-pub enum Unusable {
+pub enum StoreOpenError {
     /// It lost or garbled something that it had promised to keep.
-    Damaged(String),
+    Corrupt(String),
     /// The machine did not give what it takes to open it. Nothing says that the store is not whole.
-    Fault(io::Error),
+    Io(io::Error),
 }
 
-impl fmt::Display for Unusable {
+impl fmt::Display for StoreOpenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Damaged(why) => write!(f, "damaged: {why}"),
-            Self::Fault(fault) => write!(
+            Self::Corrupt(reason) => write!(f, "damaged: {reason}"),
+            Self::Io(fault) => write!(
                 f,
                 "cannot be opened: {fault}; {}, then start again",
-                next_step(fault)
+                operator_hint(fault)
             ),
         }
     }
 }
 
-impl From<io::Error> for Unusable {
+impl From<io::Error> for StoreOpenError {
     fn from(error: io::Error) -> Self {
         match error.kind() {
-            io::ErrorKind::InvalidData => Self::Damaged(error.to_string()),
-            _ => Self::Fault(error),
+            io::ErrorKind::InvalidData => Self::Corrupt(error.to_string()),
+            _ => Self::Io(error),
         }
     }
 }
@@ -71,34 +71,40 @@ struct State {
 #[derive(Clone)]
 pub struct LogStore {
     state: Arc<RwLock<State>>,
-    writer: Arc<Writer>,
+    writer: Arc<StoreWriter>,
 }
 
 impl LogStore {
     /// Loads the store and puts it behind its writer.
     ///
     /// # Errors
-    /// [`Unusable`], before anything was written.
-    pub fn open(backend: impl LogBackend, disk: &dyn Disk, floor_path: &Path) -> Result<LogStore, Unusable> {
-        LogStore::open_behind(backend, disk, floor_path, Writer::start)
+    /// [`StoreOpenError`], before anything was written.
+    pub fn open(
+        backend: impl LogBackend,
+        disk: &dyn Disk,
+        floor_path: &Path,
+    ) -> Result<LogStore, StoreOpenError> {
+        LogStore::open_with_writer(backend, disk, floor_path, StoreWriter::start)
     }
 
     /// As [`LogStore::open`], with the writer that `start` makes.
-    pub fn open_behind<B: LogBackend>(
+    pub fn open_with_writer<B: LogBackend>(
         mut backend: B,
         disk: &dyn Disk,
         floor_path: &Path,
-        start: impl FnOnce(B, FloorFile, Contents) -> io::Result<Writer>,
-    ) -> Result<LogStore, Unusable> {
+        start: impl FnOnce(B, FloorFile, LogContents) -> io::Result<StoreWriter>,
+    ) -> Result<LogStore, StoreOpenError> {
         let loaded = backend.load()?;
-        let state = State::of(&loaded)?;
-        if !FloorFile::is_written(disk, floor_path)? && !state.is_pristine() {
-            return Err(Unusable::Damaged("the floor file is gone or empty".into()));
+        let state = State::from_loaded(&loaded)?;
+        if !FloorFile::is_written(disk, floor_path)? && !state.is_uninitialized() {
+            return Err(StoreOpenError::Corrupt("the floor file is gone or empty".into()));
         }
         let mut floor = FloorFile::open(disk, floor_path)?;
-        state.stands_on(floor.held()).map_err(Unusable::Damaged)?;
-        floor.write_again()?;
-        let writer = start(backend, floor, Contents::from(&loaded))?;
+        state
+            .check_floor(floor.current())
+            .map_err(StoreOpenError::Corrupt)?;
+        floor.rewrite()?;
+        let writer = start(backend, floor, LogContents::from(&loaded))?;
         Ok(LogStore {
             state: Arc::new(RwLock::new(state)),
             writer: Arc::new(writer),
@@ -106,8 +112,8 @@ impl LogStore {
     }
 
     /// Never voted, no log.
-    pub fn is_pristine(&self) -> bool {
-        self.state.read().is_pristine()
+    pub fn is_uninitialized(&self) -> bool {
+        self.state.read().is_uninitialized()
     }
 
     /// The last log id that is only in a snapshot.
@@ -117,20 +123,20 @@ impl LogStore {
 
     /// The last entry that may go, of those that a snapshot up to `snapshot_end` stands for: the ones behind it weigh
     /// enough for a follower that was away for a moment. `None` if none has to go.
-    pub(super) fn surplus(&self, snapshot_end: u64) -> Option<u64> {
+    pub(super) fn purgeable_index(&self, snapshot_end: u64) -> Option<u64> {
         let state = self.state.read();
         let mut kept_bytes = 0;
         let mut newest_first = state.entries.range(..=snapshot_end).rev();
-        let first_to_go = newest_first.find(|(_, entry)| {
+        let last_purgeable = newest_first.find(|(_, entry)| {
             kept_bytes += payload_bytes(entry);
             TAIL_BYTES_MAX < kept_bytes
         });
-        first_to_go.map(|(index, _)| *index)
+        last_purgeable.map(|(index, _)| *index)
     }
 
     /// Waits no longer for a disk that lacks something: this node is about to stop.
-    pub(super) fn leave(&self) {
-        self.writer.leave();
+    pub(super) fn begin_shutdown(&self) {
+        self.writer.begin_shutdown();
     }
 
     /// The index behind the last one.
@@ -139,7 +145,7 @@ impl LogStore {
     }
 
     /// Every entry that is not purged.
-    pub(super) fn snapshot_of_entries(&self) -> Vec<Entry> {
+    pub(super) fn entries(&self) -> Vec<Entry> {
         self.state.read().entries.values().cloned().collect()
     }
 
@@ -162,11 +168,11 @@ impl LogStore {
     }
 
     /// Queues a change past the state in memory.
-    pub(super) fn queue(&self, change: Change, done: Done) {
+    pub(super) fn queue(&self, change: StoreChange, done: WriteCallback) {
         self.writer.write(change, done);
     }
 
-    async fn written(&self, change: Change) -> io::Result<()> {
+    async fn write_and_wait(&self, change: StoreChange) -> io::Result<()> {
         let (tx, rx) = oneshot::channel();
         self.writer.write(
             change,
@@ -181,13 +187,13 @@ impl LogStore {
 }
 
 impl State {
-    fn of(loaded: &Loaded) -> io::Result<State> {
+    fn from_loaded(loaded: &LoadedLog) -> io::Result<State> {
         let purged = loaded.meta(PURGED).map(decode_log_id).transpose()?;
         let mut entries = BTreeMap::new();
         for (index, bytes) in &loaded.entries {
             let entry = decode_entry(bytes)?;
             if entry.log_id.index != *index {
-                return Err(super::types::damaged(&format!(
+                return Err(super::types::corrupt_data(&format!(
                     "entry {index} says that it is entry {}",
                     entry.log_id.index
                 )));
@@ -201,7 +207,7 @@ impl State {
         if let Some((first, _)) = entries.first_key_value()
             && *first != expected
         {
-            return Err(super::types::damaged(&format!(
+            return Err(super::types::corrupt_data(&format!(
                 "a hole in the log: it begins at entry {first}, and {expected} was expected"
             )));
         }
@@ -213,7 +219,7 @@ impl State {
         })
     }
 
-    fn is_pristine(&self) -> bool {
+    fn is_uninitialized(&self) -> bool {
         self.vote.is_none() && self.entries.is_empty() && self.purged.is_none()
     }
 
@@ -223,7 +229,7 @@ impl State {
     }
 
     /// Whether everything the floor promises is there.
-    fn stands_on(&self, floor: &Floor) -> Result<(), String> {
+    fn check_floor(&self, floor: &StoreFloor) -> Result<(), String> {
         let last = self.last().map(|id| id.index);
         if last < floor.index {
             return Err(format!(
@@ -236,8 +242,8 @@ impl State {
             (_, None) => false,
             (None, Some(_)) => true,
             // A vote of the same term for the same node can only have been committed since.
-            (Some(held), Some(promised)) => !matches!(
-                held.partial_cmp(promised),
+            (Some(current), Some(promised)) => !matches!(
+                current.partial_cmp(promised),
                 Some(std::cmp::Ordering::Greater | std::cmp::Ordering::Equal)
             ),
         };
@@ -300,7 +306,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        self.written(Change::Vote(*vote)).await?;
+        self.write_and_wait(StoreChange::Vote(*vote)).await?;
         self.state.write().vote = Some(*vote);
         Ok(())
     }
@@ -308,7 +314,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         self.state.write().committed = committed;
         if let Some(committed) = committed {
-            self.writer.note(Change::Committed(committed));
+            self.writer.write_hint(StoreChange::Committed(committed));
         }
         Ok(())
     }
@@ -334,7 +340,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             }
         }
         self.writer.write(
-            Change::Append(encoded),
+            StoreChange::Append(encoded),
             Box::new(|result| callback.io_completed(result)),
         );
         Ok(())
@@ -343,7 +349,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> Result<(), io::Error> {
         let from = last_log_id.map_or(0, |last| last.index + 1);
         self.state.write().entries.split_off(&from);
-        self.written(Change::TruncateFrom(from)).await
+        self.write_and_wait(StoreChange::TruncateFrom(from)).await
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
@@ -354,7 +360,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         }
         // Written with the next change: whoever waits here hears no leader meanwhile, and entries that a snapshot stands
         // for do no harm if they come back.
-        self.writer.note(Change::Purge(log_id));
+        self.writer.write_hint(StoreChange::Purge(log_id));
         Ok(())
     }
 }

@@ -11,12 +11,12 @@ use openraft::EntryPayload;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use proptest::prelude::*;
 
-use super::drill::Drill;
-use super::log_backend::{Batch, COMMITTED, Contents, Loaded, LogBackend, PURGED, VOTE};
+use super::drill::CrashTestStore;
+use super::log_backend::{COMMITTED, LoadedLog, LogBackend, LogContents, PURGED, VOTE, WriteBatch};
 use super::mem_backend::MemMedium;
-use super::reserve::Reserve;
+use super::reserve::DiskReserve;
 use super::sled_backend::SledBackend;
-use super::store::{LogStore, Unusable};
+use super::store::{LogStore, StoreOpenError};
 use super::types::{CommittedLeader, Entry, LogId, Proposal};
 
 fn payloads(count: u8) -> Vec<Bytes> {
@@ -27,16 +27,16 @@ fn disk() -> Arc<dyn Disk> {
     Arc::new(OsDisk)
 }
 
-fn open(dir: &Path) -> Drill {
-    Drill::open(&disk(), dir).unwrap()
+fn open(dir: &Path) -> CrashTestStore {
+    CrashTestStore::open(&disk(), dir).unwrap()
 }
 
 fn sled(path: &Path) -> SledBackend {
-    SledBackend::open(&disk(), path, Reserve::of(disk(), path.parent().unwrap())).unwrap()
+    SledBackend::open(&disk(), path, DiskReserve::new(disk(), path.parent().unwrap())).unwrap()
 }
 
-fn indexes(drill: &Drill) -> Vec<u64> {
-    drill.entries().iter().map(|(index, _)| *index).collect()
+fn indexes(store: &CrashTestStore) -> Vec<u64> {
+    store.entries().iter().map(|(index, _)| *index).collect()
 }
 
 #[test]
@@ -84,16 +84,18 @@ fn a_store_that_lost_its_tail_is_damaged() {
     let dir = tempfile::tempdir().unwrap();
     let medium = MemMedium::default();
     let floor = dir.path().join("floor");
-    let mut first = Drill::open_on(medium.open(), &OsDisk, &floor).unwrap();
+    let mut first = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &floor).unwrap();
     first.append(payloads(5)).wait().unwrap();
     drop(first);
-    let lost = Batch {
+    let lost = WriteBatch {
         truncate_from: Some(4),
-        ..Batch::default()
+        ..WriteBatch::default()
     };
     medium.open().apply(&lost).unwrap();
 
-    let refused = Drill::open_on(medium.open(), &OsDisk, &floor).err().unwrap();
+    let refused = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &floor)
+        .err()
+        .unwrap();
 
     assert!(
         refused
@@ -106,35 +108,36 @@ fn a_store_that_lost_its_tail_is_damaged() {
 fn a_store_that_lost_its_vote_or_all_of_itself_is_damaged() {
     let dir = tempfile::tempdir().unwrap();
     let floor = dir.path().join("floor");
-    let mut first = Drill::open_on(MemMedium::default().open(), &OsDisk, &floor).unwrap();
+    let mut first = CrashTestStore::open_with_backend(MemMedium::default().open(), &OsDisk, &floor).unwrap();
     first.vote(3).wait().unwrap();
     drop(first);
 
-    let refused = Drill::open_on(MemMedium::default().open(), &OsDisk, &floor);
+    let refused = CrashTestStore::open_with_backend(MemMedium::default().open(), &OsDisk, &floor);
 
-    assert!(matches!(refused, Err(Unusable::Damaged(_))));
+    assert!(matches!(refused, Err(StoreOpenError::Corrupt(_))));
 }
 
 #[test]
 fn a_store_without_its_floor_is_damaged_unless_it_is_new() {
     let dir = tempfile::tempdir().unwrap();
     let medium = MemMedium::default();
-    let mut first = Drill::open_on(medium.open(), &OsDisk, &dir.path().join("floor")).unwrap();
+    let mut first =
+        CrashTestStore::open_with_backend(medium.open(), &OsDisk, &dir.path().join("floor")).unwrap();
     first.append(payloads(1)).wait().unwrap();
     drop(first);
 
-    let refused = Drill::open_on(medium.open(), &OsDisk, &dir.path().join("another"));
+    let refused = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &dir.path().join("another"));
 
-    assert!(matches!(refused, Err(Unusable::Damaged(_))));
+    assert!(matches!(refused, Err(StoreOpenError::Corrupt(_))));
 }
 
 #[test]
 fn a_hole_in_the_log_is_damage() {
     let medium = MemMedium::default();
     let entry = |index: u64| (index, Bytes::from_static(b"x"));
-    let holed = Batch {
+    let holed = WriteBatch {
         append: vec![entry(1), entry(3)],
-        ..Batch::default()
+        ..WriteBatch::default()
     };
     medium.open().apply(&holed).unwrap();
 
@@ -161,28 +164,28 @@ fn a_flipped_bit_in_the_log_never_opens_as_if_nothing_were() {
     }
     db.write_at(&[byte[0] ^ 0x10], at).unwrap();
 
-    match Drill::open(&disk(), dir.path()) {
+    match CrashTestStore::open(&disk(), dir.path()) {
         Err(_) => {}
-        Ok(opened) => assert_eq!(opened.entries().len(), 200),
+        Ok(storage) => assert_eq!(storage.entries().len(), 200),
     }
 }
 
 /// A way to damage one file; false where it is no damage to this one.
-type Damage = fn(&Path) -> io::Result<()>;
+type Corruption = fn(&Path) -> io::Result<()>;
 
-fn damages() -> [(&'static str, Damage); 6] {
-    let flipped: Damage = |file| {
+fn corruptions() -> [(&'static str, Corruption); 6] {
+    let flipped: Corruption = |file| {
         let mut bytes = std::fs::read(file)?;
         // Where something was written: what never was may say anything.
         let written = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0);
         bytes[written / 2] ^= 0x40;
         std::fs::write(file, bytes)
     };
-    let shortened: Damage = |file| {
+    let shortened: Corruption = |file| {
         let bytes = std::fs::read(file)?;
         std::fs::write(file, &bytes[..bytes.len() / 3])
     };
-    let zeroed: Damage = |file| {
+    let zeroed: Corruption = |file| {
         let mut bytes = std::fs::read(file)?;
         let written = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0);
         bytes[written / 4..=written / 2].fill(0);
@@ -208,9 +211,9 @@ fn whatever_damages_a_file_is_told_as_damage_or_does_no_harm() {
     let whole = tempfile::tempdir().unwrap();
     for round in 0..2 {
         // Opened twice, so that it has all the files that sled makes.
-        let mut drill = open(whole.path());
-        drill.append(payloads(200)).wait().unwrap();
-        drill.vote(round + 1).wait().unwrap();
+        let mut store = open(whole.path());
+        store.append(payloads(200)).wait().unwrap();
+        store.vote(round + 1).wait().unwrap();
     }
     let mut names = vec!["floor".to_owned()];
     let files = OsDisk.list(&whole.path().join("raft")).unwrap().into_iter();
@@ -225,7 +228,7 @@ fn whatever_damages_a_file_is_told_as_damage_or_does_no_harm() {
     );
 
     for name in &names {
-        for (how, damage) in damages() {
+        for (how, damage) in corruptions() {
             let copy = tempfile::tempdir().unwrap();
             OsDisk.create_dir_all(&copy.path().join("raft")).unwrap();
             for name in &names {
@@ -233,13 +236,13 @@ fn whatever_damages_a_file_is_told_as_damage_or_does_no_harm() {
             }
             damage(&copy.path().join(name)).unwrap();
 
-            match Drill::open(&disk(), copy.path()) {
-                Ok(opened) => assert_eq!(
-                    (opened.entries().len(), opened.voted_term()),
+            match CrashTestStore::open(&disk(), copy.path()) {
+                Ok(storage) => assert_eq!(
+                    (storage.entries().len(), storage.voted_term()),
                     (400, Some(2)),
                     "{name} {how}"
                 ),
-                Err(Unusable::Damaged(_)) => {}
+                Err(StoreOpenError::Corrupt(_)) => {}
                 Err(fault) => panic!("{name} {how}: {fault}"),
             }
         }
@@ -259,8 +262,8 @@ async fn entries_that_a_snapshot_stands_for_go_by_their_weight() {
     });
     store.append(entries, IOFlushed::noop()).await.unwrap();
 
-    assert_eq!(store.surplus(6), Some(2), "4 MiB stay behind it");
-    assert_eq!(store.surplus(3), None);
+    assert_eq!(store.purgeable_index(6), Some(2), "4 MiB stay behind it");
+    assert_eq!(store.purgeable_index(3), None);
 }
 
 #[test]
@@ -280,19 +283,19 @@ fn a_start_that_was_cut_short_is_no_damage() {
 }
 
 /// A store whose next syncs fail, after which it is of no use until it is renewed.
-struct Failing {
+struct FailingBackend {
     store: SledBackend,
     syncs_to_fail: Arc<AtomicU32>,
-    renewals_to_fail: u32,
+    rebuilds_to_fail: u32,
     failed: bool,
 }
 
-impl LogBackend for Failing {
-    fn load(&mut self) -> io::Result<Loaded> {
+impl LogBackend for FailingBackend {
+    fn load(&mut self) -> io::Result<LoadedLog> {
         self.store.load()
     }
 
-    fn apply(&mut self, batch: &Batch) -> io::Result<()> {
+    fn apply(&mut self, batch: &WriteBatch) -> io::Result<()> {
         match self.failed {
             true => Err(io::Error::other("it failed before")),
             false => self.store.apply(batch),
@@ -311,12 +314,12 @@ impl LogBackend for Failing {
         }
     }
 
-    fn renew(&mut self, contents: &Contents) -> io::Result<()> {
-        if 0 < self.renewals_to_fail {
-            self.renewals_to_fail -= 1;
+    fn rebuild(&mut self, contents: &LogContents) -> io::Result<()> {
+        if 0 < self.rebuilds_to_fail {
+            self.rebuilds_to_fail -= 1;
             return Err(io::ErrorKind::StorageFull.into());
         }
-        self.store.renew(contents)?;
+        self.store.rebuild(contents)?;
         self.failed = false;
         Ok(())
     }
@@ -326,21 +329,22 @@ impl LogBackend for Failing {
 fn what_a_failed_sync_left_in_doubt_is_written_anew_before_it_is_acknowledged() {
     let dir = tempfile::tempdir().unwrap();
     let syncs_to_fail = Arc::new(AtomicU32::new(0));
-    let store = Failing {
+    let store = FailingBackend {
         store: sled(&dir.path().join("raft")),
         syncs_to_fail: syncs_to_fail.clone(),
         // The disk is full for a moment as well.
-        renewals_to_fail: 2,
+        rebuilds_to_fail: 2,
         failed: false,
     };
-    let mut drill = Drill::open_on(store, &OsDisk, &dir.path().join("floor")).unwrap();
-    drill.append(payloads(5)).wait().unwrap();
+    let mut test_store =
+        CrashTestStore::open_with_backend(store, &OsDisk, &dir.path().join("floor")).unwrap();
+    test_store.append(payloads(5)).wait().unwrap();
     syncs_to_fail.store(1, Ordering::SeqCst);
 
-    drill.append(payloads(2)).wait().unwrap();
-    drill.vote(3).wait().unwrap();
-    drill.truncate(6).wait().unwrap();
-    drop(drill);
+    test_store.append(payloads(2)).wait().unwrap();
+    test_store.vote(3).wait().unwrap();
+    test_store.truncate(6).wait().unwrap();
+    drop(test_store);
 
     let again = open(dir.path());
     assert_eq!(indexes(&again), [0, 1, 2, 3, 4, 5]);
@@ -352,15 +356,15 @@ fn a_renewed_store_holds_the_same_and_takes_the_room_of_that_alone() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft");
     let mut store = sled(&path);
-    let mut contents = Contents::default();
+    let mut contents = LogContents::default();
     for first in (0..6_000_u64).step_by(1_000) {
-        let batch = Batch {
+        let batch = WriteBatch {
             purge_upto: first.checked_sub(1),
             append: (first..first + 1_000)
                 .map(|index| (index, Bytes::from(vec![7; 2_000])))
                 .collect(),
             meta: vec![(VOTE, Bytes::from_static(b"a vote"))],
-            ..Batch::default()
+            ..WriteBatch::default()
         };
         store.apply(&batch).unwrap();
         store.sync().unwrap();
@@ -368,9 +372,9 @@ fn a_renewed_store_holds_the_same_and_takes_the_room_of_that_alone() {
     }
     let before = store.size_bytes();
 
-    store.renew(&contents).unwrap();
+    store.rebuild(&contents).unwrap();
 
-    assert_eq!(store.load().unwrap(), contents.loaded());
+    assert_eq!(store.load().unwrap(), contents.to_loaded());
     store.sync().unwrap();
     assert!(
         store.size_bytes() < before / 2,
@@ -378,7 +382,7 @@ fn a_renewed_store_holds_the_same_and_takes_the_room_of_that_alone() {
         store.size_bytes()
     );
     drop(store);
-    assert_eq!(sled(&path).load().unwrap(), contents.loaded());
+    assert_eq!(sled(&path).load().unwrap(), contents.to_loaded());
     assert_eq!(
         OsDisk.list(dir.path()).unwrap().len(),
         1,
@@ -406,8 +410,8 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 /// The batch of a step, given the first and the next index, which it moves.
-fn batch_of(step: &Step, first: &mut u64, next: &mut u64) -> Batch {
-    let mut batch = Batch::default();
+fn batch_of(step: &Step, first: &mut u64, next: &mut u64) -> WriteBatch {
+    let mut batch = WriteBatch::default();
     match step {
         Step::Append(count, size) => {
             for n in 0..*count {
@@ -460,11 +464,11 @@ proptest! {
             }
         }
         let expected = memory.load().unwrap();
-        let mut held = sled.load().unwrap();
-        held.meta.sort();
+        let mut current = sled.load().unwrap();
+        current.meta.sort();
         // A chunk that reaches beyond the purge point is kept whole: what is purged may still be there.
-        held.entries.retain(|(index, _)| first <= *index);
-        prop_assert_eq!(held.entries, expected.entries);
-        prop_assert_eq!(held.meta, expected.meta);
+        current.entries.retain(|(index, _)| first <= *index);
+        prop_assert_eq!(current.entries, expected.entries);
+        prop_assert_eq!(current.meta, expected.meta);
     }
 }

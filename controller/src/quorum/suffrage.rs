@@ -13,24 +13,24 @@ use openraft::EntryPayload;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::addressing::Addressing;
-use super::doubt::{Doubt, Place};
-use super::opened::Opened;
-use super::seating::seats_in;
+use super::addressing::PeerRegistry;
+use super::doubt::{LastLogId, RollbackCheck};
+use super::opened::RaftStorage;
+use super::seating::decode_members;
 use super::types::{position, raft_id};
 
 /// What a directory held when its process began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Held {
+pub struct StartupLogState {
     /// The term of its last vote.
     pub term: u64,
     /// The number of entries in its log and below it.
     pub log_end: u64,
 }
 
-impl Held {
+impl StartupLogState {
     /// Why this is not all that the directory acknowledged, if it is not.
-    pub fn falls_short_of(self, acknowledged: &v1::Acknowledged) -> Option<String> {
+    pub fn rollback_reason(self, acknowledged: &v1::Acknowledged) -> Option<String> {
         let v1::Acknowledged {
             term,
             log_end,
@@ -50,95 +50,98 @@ impl Held {
     }
 }
 
-impl Opened {
+impl RaftStorage {
     /// What its directory holds.
-    pub fn held(&self) -> Held {
-        let snapshot = self.newest.as_ref().and_then(|(meta, ..)| meta.last_log_id);
-        Held {
+    pub fn log_state(&self) -> StartupLogState {
+        let snapshot = self
+            .latest_snapshot
+            .as_ref()
+            .and_then(|(meta, ..)| meta.last_log_id);
+        StartupLogState {
             term: self.store.vote().map_or(0, |vote| vote.leader_id.term),
             log_end: self.store.next_index().max(position(snapshot)),
         }
     }
 
     /// The directory of a controller that is the only voter by the newest membership here.
-    pub fn directory_of_only(&self, me: ControllerId) -> Option<String> {
-        let mut voters = self.seats();
-        voters.retain(|_, seat| seat.role == MemberRole::Voter);
+    pub fn sole_voter_directory(&self, me: ControllerId) -> Option<String> {
+        let mut voters = self.members();
+        voters.retain(|_, member| member.role == MemberRole::Voter);
         voters
             .remove(&me)
             .filter(|_| voters.is_empty())
-            .map(|seat| seat.directory)
+            .map(|member| member.directory)
     }
 
     /// By the newest membership here.
-    pub fn seats(&self) -> QuorumMembers {
-        let snapshot = self.newest.as_ref();
+    pub fn members(&self) -> QuorumMembers {
+        let snapshot = self.latest_snapshot.as_ref();
         let older = snapshot.map(|(meta, ..)| meta.last_membership.membership().clone());
-        let entries = self.store.snapshot_of_entries().into_iter().rev();
+        let entries = self.store.entries().into_iter().rev();
         let newest = entries.into_iter().find_map(|entry| match entry.payload {
             EntryPayload::Membership(membership) => Some(membership),
             EntryPayload::Blank | EntryPayload::Normal(_) => None,
         });
-        newest.or(older).as_ref().map(seats_in).unwrap_or_default()
+        newest.or(older).as_ref().map(decode_members).unwrap_or_default()
     }
 
     /// Whether it never voted and holds nothing.
-    pub fn is_pristine(&self) -> bool {
-        self.store.is_pristine()
+    pub fn is_uninitialized(&self) -> bool {
+        self.store.is_uninitialized()
     }
 }
 
 /// What a member knows of its own right to vote.
-pub struct Suffrage {
-    doubt: watch::Sender<Doubt>,
-    began_with: Held,
+pub struct VoteGuard {
+    rollback_check: watch::Sender<RollbackCheck>,
+    startup_state: StartupLogState,
     /// Who has spoken to this process: a word about what was before it counts once.
-    heard: Mutex<BTreeSet<i32>>,
+    checked_senders: Mutex<BTreeSet<i32>>,
     /// Why this process must end, once it is known that its directory was put back.
-    put_back: watch::Sender<Option<String>>,
+    rollback_detected: watch::Sender<Option<String>>,
 }
 
-impl Suffrage {
+impl VoteGuard {
     /// That of a member that begins.
-    pub fn new(addressing: &Addressing, opened: &Opened) -> Suffrage {
+    pub fn new(peers: &PeerRegistry, storage: &RaftStorage) -> VoteGuard {
         // Who has promised nothing has nothing to doubt.
-        let doubt = match opened.is_pristine() {
-            true => Doubt::none(),
+        let rollback_check = match storage.is_uninitialized() {
+            true => RollbackCheck::passed(),
             false => {
-                let voters = addressing.whereabouts().voters().into_iter().map(raft_id);
-                Doubt::about(voters.filter(|id| *id != addressing.me()))
-                    .unasked(addressing.contacts().other_servers().next().is_some())
+                let voters = peers.address_book().voters().into_iter().map(raft_id);
+                RollbackCheck::with_peers(voters.filter(|id| *id != peers.me()))
+                    .with_discovery(peers.quorum_config().other_bootstrap_servers().next().is_some())
             }
         };
-        Suffrage {
-            doubt: watch::Sender::new(doubt),
-            began_with: opened.held(),
-            heard: Mutex::default(),
-            put_back: watch::Sender::new(None),
+        VoteGuard {
+            rollback_check: watch::Sender::new(rollback_check),
+            startup_state: storage.log_state(),
+            checked_senders: Mutex::default(),
+            rollback_detected: watch::Sender::new(None),
         }
     }
 
     /// How far the disk is in doubt, and every change of that.
-    pub fn doubt(&self) -> watch::Receiver<Doubt> {
-        self.doubt.subscribe()
+    pub fn rollback_check(&self) -> watch::Receiver<RollbackCheck> {
+        self.rollback_check.subscribe()
     }
 
     /// Whether a log that ends at `last` may lead, as far as is known.
-    pub fn allows(&self, last: Option<Place>) -> bool {
-        self.doubt.borrow().allows(last)
+    pub fn allows(&self, last: Option<LastLogId>) -> bool {
+        self.rollback_check.borrow().allows(last)
     }
 
     /// Something was heard, or time has passed.
-    pub fn change(&self, change: impl FnOnce(&mut Doubt)) {
-        self.doubt.send_modify(change);
+    pub fn update(&self, change: impl FnOnce(&mut RollbackCheck)) {
+        self.rollback_check.send_modify(change);
     }
 
     /// A leader filled this member up, or it leads.
-    pub fn is_beyond_doubt(&self) {
-        self.doubt.send_if_modified(|doubt| {
-            let was_in_doubt = !doubt.is_over();
-            doubt.end();
-            was_in_doubt
+    pub fn mark_verified(&self) {
+        self.rollback_check.send_if_modified(|rollback_check| {
+            let was_pending = !rollback_check.is_finished();
+            rollback_check.finish();
+            was_pending
         });
     }
 
@@ -146,26 +149,29 @@ impl Suffrage {
     ///
     /// # Errors
     /// Why the directory is not what it was.
-    pub fn hear(&self, message: &v1::Addressed) -> Result<(), String> {
-        if !self.heard.lock().insert(message.sender) {
+    pub fn check_message(&self, message: &v1::Addressed) -> Result<(), String> {
+        if !self.checked_senders.lock().insert(message.sender) {
             return Ok(());
         }
         let acknowledged = message.acknowledged.as_ref();
-        match acknowledged.and_then(|acknowledged| self.began_with.falls_short_of(acknowledged)) {
+        match acknowledged.and_then(|acknowledged| self.startup_state.rollback_reason(acknowledged)) {
             None => Ok(()),
-            Some(why) => {
-                self.put_back.send_replace(Some(why.clone()));
-                Err(why)
+            Some(reason) => {
+                self.rollback_detected.send_replace(Some(reason.clone()));
+                Err(reason)
             }
         }
     }
 
     /// Resolves when the directory turns out to be an older state of itself, with how that is known.
-    pub async fn lost(&self) -> String {
-        let mut put_back = self.put_back.subscribe();
+    pub async fn wait_for_rollback(&self) -> String {
+        let mut rollback_detected = self.rollback_detected.subscribe();
         // The sender lives as long as this.
-        let told = put_back.wait_for(Option::is_some).await;
-        told.ok().and_then(|why| why.clone()).unwrap_or_default()
+        let reported = rollback_detected.wait_for(Option::is_some).await;
+        reported
+            .ok()
+            .and_then(|reason| reason.clone())
+            .unwrap_or_default()
     }
 }
 
@@ -179,21 +185,26 @@ mod tests {
         committed_end: 80,
     };
 
-    fn is_short(term: u64, log_end: u64) -> bool {
-        Held { term, log_end }.falls_short_of(&ACKNOWLEDGED).is_some()
+    fn is_rolled_back(term: u64, log_end: u64) -> bool {
+        StartupLogState { term, log_end }
+            .rollback_reason(&ACKNOWLEDGED)
+            .is_some()
     }
 
     #[test]
     fn a_directory_that_has_less_than_it_acknowledged_was_put_back() {
-        assert!(is_short(6, 95), "it had voted in term 7");
-        assert!(is_short(7, 89), "nobody took entries of term 7 back in term 7");
-        assert!(is_short(9, 79), "what is committed is never taken back");
+        assert!(is_rolled_back(6, 95), "it had voted in term 7");
+        assert!(
+            is_rolled_back(7, 89),
+            "nobody took entries of term 7 back in term 7"
+        );
+        assert!(is_rolled_back(9, 79), "what is committed is never taken back");
     }
 
     #[test]
     fn a_directory_that_only_lost_what_a_later_leader_took_back_was_not() {
-        assert!(!is_short(7, 90));
-        assert!(!is_short(7, 120));
-        assert!(!is_short(8, 80));
+        assert!(!is_rolled_back(7, 90));
+        assert!(!is_rolled_back(7, 120));
+        assert!(!is_rolled_back(8, 80));
     }
 }

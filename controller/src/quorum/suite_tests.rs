@@ -9,34 +9,38 @@ use tempfile::TempDir;
 use tokio::sync::mpsc;
 
 use super::log_backend::LogBackend;
-use super::machine::{Committed, Machine};
+use super::machine::{Committed, StateMachine};
 use super::mem_backend::MemMedium;
-use super::reserve::Reserve;
+use super::reserve::DiskReserve;
 use super::sled_backend::SledBackend;
-use super::snapshots::{DiskWork, Dump, Snapshots};
+use super::snapshots::{BlockingMode, SnapshotContents, SnapshotStore};
 use super::store::LogStore;
 use super::types::TypeConfig;
 
 struct Builder<F>(F);
 
-impl<B: LogBackend, F: Fn(&TempDir) -> B + Send + Sync> StoreBuilder<TypeConfig, LogStore, Machine, TempDir>
-    for Builder<F>
+impl<B: LogBackend, F: Fn(&TempDir) -> B + Send + Sync>
+    StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for Builder<F>
 {
-    async fn build(&self) -> Result<(TempDir, LogStore, Machine), StorageError<TypeConfig>> {
+    async fn build(&self) -> Result<(TempDir, LogStore, StateMachine), StorageError<TypeConfig>> {
         let dir = tempfile::tempdir().unwrap();
         let store = LogStore::open(self.0(&dir), &OsDisk, &dir.path().join("floor")).unwrap();
-        let snapshots =
-            Snapshots::open(Arc::new(OsDisk), &dir.path().join("snapshots"), DiskWork::Threads).unwrap();
+        let snapshots = SnapshotStore::open(
+            Arc::new(OsDisk),
+            &dir.path().join("snapshots"),
+            BlockingMode::Threads,
+        )
+        .unwrap();
         let (driver, mut committed) = mpsc::unbounded_channel();
-        let (machine, _) = Machine::new(snapshots, None, driver);
+        let (state_machine, _) = StateMachine::new(snapshots, None, driver);
         tokio::spawn(async move {
             while let Some(next) = committed.recv().await {
-                if let Committed::Capture(asked) = next {
-                    let _ = asked.send(Box::new(Dump::default));
+                if let Committed::CaptureSnapshot(request) = next {
+                    let _ = request.send(Box::new(SnapshotContents::default));
                 }
             }
         });
-        Ok((dir, store, machine))
+        Ok((dir, store, state_machine))
     }
 }
 
@@ -49,7 +53,7 @@ fn the_librarys_suite_passes_in_memory() {
 fn the_librarys_suite_passes_on_sled() {
     Suite::test_all_in(Builder(|dir: &TempDir| {
         let disk: Arc<dyn Disk> = Arc::new(OsDisk);
-        let reserve = Reserve::of(disk.clone(), dir.path());
+        let reserve = DiskReserve::new(disk.clone(), dir.path());
         SledBackend::open(&disk, &dir.path().join("raft"), reserve).unwrap()
     }));
 }
@@ -59,9 +63,9 @@ trait TestAllIn<B> {
     fn test_all_in(builder: B);
 }
 
-impl<B> TestAllIn<B> for Suite<TypeConfig, LogStore, Machine, B, TempDir>
+impl<B> TestAllIn<B> for Suite<TypeConfig, LogStore, StateMachine, B, TempDir>
 where
-    B: StoreBuilder<TypeConfig, LogStore, Machine, TempDir>,
+    B: StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir>,
 {
     fn test_all_in(builder: B) {
         let runtime = tokio::runtime::Runtime::new().unwrap();

@@ -8,52 +8,56 @@ use ids::ControllerId;
 use openraft::async_runtime::Instant;
 use openraft::type_config::TypeConfigExt;
 
-use super::caught_up::{Heard, answered_at};
-use super::seating::occupant;
-use super::types::{LogId, Metrics, TypeConfig, position};
+use super::caught_up::{RaftInstant, last_response_at};
+use super::seating::controller_id_of;
+use super::types::{LogId, RaftMetrics, TypeConfig, position};
 
 /// It must answer so long after a trial began.
-const SHORTEST: Duration = Duration::from_millis(200);
+const ROUND_MIN: Duration = Duration::from_millis(200);
 /// Who needs longer would hold up a quorum that counts on it.
-const LONGEST: Duration = Duration::from_secs(3);
+const ROUND_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Those of one leadership under one membership: in the next an id may be another directory.
 #[derive(Debug, Default)]
-pub struct Trials {
-    under: (u64, Option<LogId>),
-    open: BTreeMap<u64, Trial>,
+pub struct LearnerCatchUp {
+    term_and_membership: (u64, Option<LogId>),
+    rounds: BTreeMap<u64, CatchUpRound>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Trial {
-    began: Heard,
+struct CatchUpRound {
+    started_at: RaftInstant,
     end: u64,
-    passed_the_last: bool,
+    passed_previous: bool,
 }
 
-impl Trials {
+impl LearnerCatchUp {
     /// Takes a look, and tells who keeps up.
-    pub fn steady(&mut self, seen: &Metrics) -> BTreeSet<ControllerId> {
-        let under = (seen.current_term, *seen.membership_config.log_id());
-        if std::mem::replace(&mut self.under, under) != under {
-            self.open.clear();
+    pub fn caught_up_members(&mut self, raft_metrics: &RaftMetrics) -> BTreeSet<ControllerId> {
+        let term_and_membership = (
+            raft_metrics.current_term,
+            *raft_metrics.membership_config.log_id(),
+        );
+        if std::mem::replace(&mut self.term_and_membership, term_and_membership) != term_and_membership {
+            self.rounds.clear();
         }
-        let begin = |passed_the_last| Trial {
-            began: TypeConfig::now(),
-            end: seen.last_log_index.map_or(0, |index| index + 1),
-            passed_the_last,
+        let begin = |passed_previous| CatchUpRound {
+            started_at: TypeConfig::now(),
+            end: raft_metrics.last_log_index.map_or(0, |index| index + 1),
+            passed_previous,
         };
-        let mut steady = BTreeSet::new();
-        for (node, matched) in seen.replication.iter().flatten() {
-            let trial = self.open.entry(*node).or_insert_with(|| begin(false));
-            let has_answered = answered_at(seen, *node).is_some_and(|at| trial.began + SHORTEST <= at);
-            if LONGEST < trial.began.elapsed() {
-                *trial = begin(false);
-            } else if has_answered && trial.end <= position(*matched) {
-                *trial = begin(true);
+        let mut caught_up = BTreeSet::new();
+        for (node, matched) in raft_metrics.replication.iter().flatten() {
+            let round = self.rounds.entry(*node).or_insert_with(|| begin(false));
+            let has_responded =
+                last_response_at(raft_metrics, *node).is_some_and(|at| round.started_at + ROUND_MIN <= at);
+            if ROUND_TIMEOUT < round.started_at.elapsed() {
+                *round = begin(false);
+            } else if has_responded && round.end <= position(*matched) {
+                *round = begin(true);
             }
-            steady.extend(occupant(*node).filter(|_| trial.passed_the_last));
+            caught_up.extend(controller_id_of(*node).filter(|_| round.passed_previous));
         }
-        steady
+        caught_up
     }
 }

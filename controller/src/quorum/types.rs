@@ -37,7 +37,7 @@ pub type Vote = openraft::alias::VoteOf<TypeConfig>;
 pub type Entry = openraft::alias::EntryOf<TypeConfig>;
 pub type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
 pub type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
-pub type Metrics = openraft::RaftMetrics<TypeConfig>;
+pub type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
 pub type CommittedLeader = openraft::alias::CommittedLeaderIdOf<TypeConfig>;
 
 /// A place in the log as others count it: the number of entries up to and with this one, so that 0 is the empty log.
@@ -149,7 +149,7 @@ pub fn decode_entry(bytes: &Bytes) -> io::Result<Entry> {
         BLANK => EntryPayload::Blank,
         NORMAL => EntryPayload::Normal(Proposal(bytes.slice(at.at..))),
         MEMBERSHIP => EntryPayload::Membership(at.membership()?),
-        other => return Err(damaged(&format!("an entry of unknown kind {other}"))),
+        other => return Err(corrupt_data(&format!("an entry of unknown kind {other}"))),
     };
     Ok(Entry::new(log_id, payload))
 }
@@ -205,7 +205,7 @@ pub fn decode_log_id(bytes: &Bytes) -> io::Result<LogId> {
 }
 
 /// An error for bytes that cannot have been written by us.
-pub fn damaged(what: &str) -> io::Error {
+pub fn corrupt_data(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.to_owned())
 }
 
@@ -220,7 +220,7 @@ impl Cursor<'_> {
             .at
             .checked_add(count)
             .filter(|end| *end <= self.bytes.len())
-            .ok_or_else(|| damaged("an entry that is cut short"))?;
+            .ok_or_else(|| corrupt_data("an entry that is cut short"))?;
         let taken = &self.bytes[self.at..end];
         self.at = end;
         Ok(taken)
@@ -245,7 +245,7 @@ impl Cursor<'_> {
     fn text(&mut self) -> io::Result<String> {
         let length = usize::try_from(self.u32()?).map_err(io::Error::other)?;
         let taken = self.take(length)?.to_vec();
-        String::from_utf8(taken).map_err(|_| damaged("a text that is not UTF-8"))
+        String::from_utf8(taken).map_err(|_| corrupt_data("a text that is not UTF-8"))
     }
 
     fn membership(&mut self) -> io::Result<Membership<u64, Peer>> {

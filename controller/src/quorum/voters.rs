@@ -17,123 +17,124 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::raft::Precondition;
 use openraft::{ChangeMembers, EntryPayload};
 
-use super::member::Quorum;
-use super::probing::{Found, look_for_all};
-use super::seating::{self, membership_of, seats_in};
+use super::member::RaftNode;
+use super::probing::{ProbeResult, locate_all};
+use super::seating::{self, decode_members, encode_membership};
 use super::types::{LogId, raft_id};
 
-const LOOK_INTERVAL: Duration = Duration::from_millis(200);
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
 /// A step that takes longer is looked at anew.
-const WRITE_TIME: Duration = Duration::from_secs(1);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long an operator is kept waiting (R5.13); less than a broker waits for one answer.
-const WISH_TIME: Duration = Duration::from_secs(2);
-const WISH_INTERVAL: Duration = Duration::from_millis(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+const REQUEST_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The entry of the membership that something was decided on.
-type Basis = Option<LogId>;
+type MembershipLogId = Option<LogId>;
 
 /// What a leader has told its operator.
 #[derive(Default)]
-struct Told {
+struct MembershipLogger {
     /// Who had a vote on another disk.
     returning: BTreeSet<ControllerId>,
     /// Who is left out, on which directory.
-    left_out: BTreeMap<ControllerId, String>,
+    excluded: BTreeMap<ControllerId, String>,
 }
 
-impl Quorum {
+impl RaftNode {
     /// Makes votes follow claims whenever this node leads.
-    pub(super) async fn keep_votes(&self) {
-        let mut told = Told::default();
+    pub(super) async fn reconcile_voters(&self) {
+        let mut logger = MembershipLogger::default();
         loop {
-            if self.leads_live_quorum(None) && self.is_halfway() {
-                self.finish_change().await;
+            if self.leads_live_quorum(None) && self.is_joint_config() {
+                self.leave_joint_config().await;
             }
-            if self.take_step(&mut told).await.is_none() {
-                tokio::time::sleep(LOOK_INTERVAL).await;
+            if self.reconcile_once(&mut logger).await.is_none() {
+                tokio::time::sleep(RECONCILE_INTERVAL).await;
             }
         }
     }
 
     /// Nothing, where no seat has changed.
-    async fn take_step(&self, told: &mut Told) -> Option<()> {
-        let sighted = self.sight(&self.situation()?.0).await;
+    async fn reconcile_once(&self, logger: &mut MembershipLogger) -> Option<()> {
+        let probed = self.probe_members(&self.membership_view()?.0).await;
         // That may have taken its time.
-        let (now, basis) = self.situation()?;
-        let now = MembershipView {
-            probed: sighted,
-            ..now
-        };
-        told.of_those_left_out(&now);
-        let ReconcileStep::SetMember(id, seat) = steps::next_step(&now)? else {
-            self.hand_over(WRITE_TIME).await;
+        let (view, membership_log_id) = self.membership_view()?;
+        let view = MembershipView { probed, ..view };
+        logger.log_excluded(&view);
+        let ReconcileStep::SetMember(id, member) = steps::next_step(&view)? else {
+            self.transfer_leadership(WRITE_TIMEOUT).await;
             return None;
         };
-        let written =
-            tokio::time::timeout(WRITE_TIME, self.write(&now.members, basis, id, seat.clone())).await;
+        let written = tokio::time::timeout(
+            WRITE_TIMEOUT,
+            self.write_member(&view.members, membership_log_id, id, member.clone()),
+        )
+        .await;
         written
             .ok()?
-            .map_err(|why| tracing::debug!(why, "a seat was not changed"))
+            .map_err(|reason| tracing::debug!(why = reason, "a seat was not changed"))
             .ok()?;
-        told.of_step(id, now.members.get(&id), seat.as_ref());
+        logger.log_change(id, view.members.get(&id), member.as_ref());
         Some(())
     }
 
     /// What this node knows, if it leads and no change is open (R5.14).
-    fn situation(&self) -> Option<(MembershipView, Basis)> {
-        let is_free = self.leads_live_quorum(None) && !self.is_halfway();
+    fn membership_view(&self) -> Option<(MembershipView, MembershipLogId)> {
+        let is_free = self.leads_live_quorum(None) && !self.is_joint_config();
         let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
-        let basis = *seen.membership_config.log_id();
-        if !is_free || basis != *seen.committed_membership_config.log_id() {
+        let current = metrics.borrow_watched();
+        let membership_log_id = *current.membership_config.log_id();
+        if !is_free || membership_log_id != *current.committed_membership_config.log_id() {
             return None;
         }
-        let (seats, contacts) = (
-            seats_in(seen.membership_config.membership()),
-            self.addressing.contacts(),
+        let (members, quorum_config) = (
+            decode_members(current.membership_config.membership()),
+            self.peers.quorum_config(),
         );
-        let now = MembershipView {
-            leader: self.addressing.controller_id(),
-            static_voters: contacts.listed.keys().copied().collect(),
-            is_static_config: contacts.servers.is_empty() && !contacts.auto_join,
-            responsive: seats
+        let view = MembershipView {
+            leader: self.peers.controller_id(),
+            static_voters: quorum_config.static_voters.keys().copied().collect(),
+            is_static_config: quorum_config.bootstrap_servers.is_empty() && !quorum_config.auto_join,
+            responsive: members
                 .keys()
                 .copied()
-                .filter(|id| self.answers(&seen, raft_id(*id)))
+                .filter(|id| self.is_responsive(&current, raft_id(*id)))
                 .collect(),
-            caught_up: self.trials.lock().steady(&seen),
+            caught_up: self.learner_catch_up.lock().caught_up_members(&current),
             probed: BTreeMap::new(),
-            members: seats,
+            members,
         };
-        Some((now, basis))
+        Some((view, membership_log_id))
     }
 
     /// Looks for everybody about whom something may have to be done.
-    async fn sight(&self, now: &MembershipView) -> BTreeMap<ControllerId, Option<ProbedController>> {
-        let mut open = self.addressing.whereabouts().others();
-        open.retain(|id| {
-            let Some(seat) = now.members.get(id) else {
+    async fn probe_members(&self, view: &MembershipView) -> BTreeMap<ControllerId, Option<ProbedController>> {
+        let mut targets = self.peers.address_book().others();
+        targets.retain(|id| {
+            let Some(member) = view.members.get(id) else {
                 return true;
             };
-            let is_waiting = seat.role != MemberRole::Voter && seat.desired_role != DesiredRole::Removed;
-            let has_moved = self.addressing.whereabouts().address(*id) != Some(&seat.address);
-            is_waiting || has_moved || !now.responsive.contains(id)
+            let is_waiting = member.role != MemberRole::Voter && member.desired_role != DesiredRole::Removed;
+            let has_moved = self.peers.address_book().address(*id) != Some(&member.address);
+            is_waiting || has_moved || !view.responsive.contains(id)
         });
-        let found = look_for_all(&self.addressing, open);
-        let sighted = found.map(|(id, found)| (id, found.and_then(|found| self.sighting(found))));
-        let mut sighted: BTreeMap<_, _> = sighted.collect().await;
+        let results = locate_all(&self.peers, targets);
+        let probed =
+            results.map(|(id, results)| (id, results.and_then(|results| self.to_probed_controller(results))));
+        let mut probed: BTreeMap<_, _> = probed.collect().await;
         let own = ProbedController {
-            address: self.addressing.contacts().own.clone(),
-            directory: self.addressing.directory().to_owned(),
+            address: self.peers.quorum_config().advertised_address.clone(),
+            directory: self.peers.directory().to_owned(),
             ..ProbedController::default()
         };
-        sighted.insert(now.leader, Some(own));
-        sighted
+        probed.insert(view.leader, Some(own));
+        probed
     }
 
-    fn sighting(&self, Found { address, reply }: Found) -> Option<ProbedController> {
-        self.addressing
-            .may_belong(&reply.cluster_id)
+    fn to_probed_controller(&self, ProbeResult { address, reply }: ProbeResult) -> Option<ProbedController> {
+        self.peers
+            .accepts_cluster_id(&reply.cluster_id)
             .then_some(ProbedController {
                 address,
                 directory: reply.directory,
@@ -144,36 +145,38 @@ impl Quorum {
     }
 
     /// Commits one seat, in one entry.
-    async fn write(
+    async fn write_member(
         &self,
         before: &QuorumMembers,
-        basis: Basis,
+        membership_log_id: MembershipLogId,
         id: ControllerId,
-        seat: Option<QuorumMember>,
+        member: Option<QuorumMember>,
     ) -> Result<(), String> {
         let unchanged = [Precondition::LastMembershipLogId {
-            last_membership_log_id: basis,
+            last_membership_log_id: membership_log_id,
         }];
-        let written = match (before.get(&id), seat) {
-            (Some(held), Some(seat)) if *held == seat => return Ok(()),
-            (Some(held), Some(seat)) if held.role == seat.role => {
-                let change = ChangeMembers::SetNodes([seating::node((&id, &seat))].into());
+        let written = match (before.get(&id), member) {
+            (Some(current), Some(member)) if *current == member => return Ok(()),
+            (Some(current), Some(member)) if current.role == member.role => {
+                let change = ChangeMembers::SetNodes([seating::encode_member((&id, &member))].into());
                 self.raft.change_membership_if(change, true, unchanged).await
             }
             #[cfg(feature = "mutants")]
-            (_, Some(seat)) if seat.role == MemberRole::Voter && crate::mutants::two_changes_at_once() => {
+            (_, Some(member))
+                if member.role == MemberRole::Voter && crate::mutants::two_changes_at_once() =>
+            {
                 let all = before
                     .iter()
-                    .filter(|(_, seat)| seat.role == MemberRole::Learner && seat.is_or_will_be_voter());
+                    .filter(|(_, member)| member.role == MemberRole::Learner && member.is_or_will_be_voter());
                 let change = ChangeMembers::AddVoterIds(all.map(|(id, _)| raft_id(*id)).collect());
                 self.raft.change_membership(change, true).await
             }
-            (_, seat) => {
+            (_, member) => {
                 let mut after = before.clone();
                 after.remove(&id);
-                after.extend(seat.map(|seat| (id, seat)));
+                after.extend(member.map(|member| (id, member)));
                 self.raft
-                    .append_membership(membership_of(&after)?, EntryPayload::Blank, unchanged)
+                    .append_membership(encode_membership(&after)?, EntryPayload::Blank, unchanged)
                     .await
             }
         };
@@ -184,74 +187,74 @@ impl Quorum {
     ///
     /// # Errors
     /// Why it does not hold. Once it is written down it is carried out all the same, and the refusal says so.
-    pub async fn change_voter(&self, wish: &VoterRequest, validate_only: bool) -> Result<(), Refusal> {
-        let mut why = "another change of the voters is open".to_owned();
+    pub async fn change_voter(&self, request: &VoterRequest, validate_only: bool) -> Result<(), Refusal> {
+        let mut cause = "another change of the voters is open".to_owned();
         let trying = async {
             loop {
-                match self.write_down(wish, validate_only).await {
+                match self.try_change_voter(request, validate_only).await {
                     Ok(true) => break,
                     Ok(false) => {}
-                    Err(Refusal::VotersNotYet(reason)) => why = reason,
+                    Err(Refusal::VotersNotYet(reason)) => cause = reason,
                     Err(refusal) => return Err(refusal),
                 }
-                tokio::time::sleep(WISH_INTERVAL).await;
+                tokio::time::sleep(REQUEST_POLL_INTERVAL).await;
             }
-            why = "the change is written down, and is made as soon as the controllers answer".to_owned();
-            while !validate_only && !wish.is_complete(&self.seats()) {
-                tokio::time::sleep(WISH_INTERVAL).await;
+            cause = "the change is written down, and is made as soon as the controllers answer".to_owned();
+            while !validate_only && !request.is_complete(&self.committed_members()) {
+                tokio::time::sleep(REQUEST_POLL_INTERVAL).await;
             }
             Ok(())
         };
-        let done = tokio::time::timeout(WISH_TIME, trying).await;
-        done.unwrap_or(Err(Refusal::VotersNotYet(why)))
+        let done = tokio::time::timeout(REQUEST_TIMEOUT, trying).await;
+        done.unwrap_or(Err(Refusal::VotersNotYet(cause)))
     }
 
     /// False while another change is in the way.
-    async fn write_down(&self, wish: &VoterRequest, validate_only: bool) -> Result<bool, Refusal> {
+    async fn try_change_voter(&self, request: &VoterRequest, validate_only: bool) -> Result<bool, Refusal> {
         if !self.leads_live_quorum(None) {
             return Err(Refusal::NotActive);
         }
-        let Some((now, basis)) = self.situation() else {
+        let Some((view, membership_log_id)) = self.membership_view() else {
             return Ok(false);
         };
-        if !validate_only && wish.is_complete(&now.members) {
+        if !validate_only && request.is_complete(&view.members) {
             return Ok(true);
         }
-        let seat = wish.validate(&now)?;
+        let member = request.validate(&view)?;
         Ok(validate_only
             || self
-                .write(&now.members, basis, wish.controller, seat)
+                .write_member(&view.members, membership_log_id, request.controller, member)
                 .await
                 .is_ok())
     }
 
     /// Releases with static voters make a change in two entries. Where the lead was lost between them nobody writes the second, and until then
     /// the old voters need a majority as well as the new ones: of two old ones neither could go.
-    fn is_halfway(&self) -> bool {
+    fn is_joint_config(&self) -> bool {
         let known = self.raft.metrics().borrow_watched().membership_config.clone();
         1 < known.membership().get_joint_config().len()
     }
 
     /// Who loses his vote by it stays a learner, or he would never hear of it.
-    async fn finish_change(&self) {
+    async fn leave_joint_config(&self) {
         let second = self
             .raft
             .change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), true);
         // Otherwise the next look finds it open again.
-        if let Ok(Ok(_)) = tokio::time::timeout(WRITE_TIME, second).await {
+        if let Ok(Ok(_)) = tokio::time::timeout(WRITE_TIMEOUT, second).await {
             tracing::info!("a change of the voters that was left halfway is finished");
         }
     }
 }
 
-impl Told {
-    fn of_step(&mut self, id: ControllerId, before: Option<&QuorumMember>, after: Option<&QuorumMember>) {
-        let Some(seat) = after else {
+impl MembershipLogger {
+    fn log_change(&mut self, id: ControllerId, before: Option<&QuorumMember>, after: Option<&QuorumMember>) {
+        let Some(member) = after else {
             return tracing::info!(controller = id.0, "an observer is gone");
         };
-        let is_replaced = before.is_some_and(|before| before.directory != seat.directory);
-        let what = match (before.map(|before| before.role), seat.role) {
-            _ if is_replaced && seat.desired_role == DesiredRole::Vote => {
+        let is_replaced = before.is_some_and(|before| before.directory != member.directory);
+        let what = match (before.map(|before| before.role), member.role) {
+            _ if is_replaced && member.desired_role == DesiredRole::Vote => {
                 self.returning.insert(id);
                 "taking a controller back, on another data directory"
             }
@@ -264,23 +267,23 @@ impl Told {
             (_, MemberRole::Vacant) => "controller is not sent the log",
             _ => "controller's entry is updated",
         };
-        tracing::info!(controller = id.0, seat.address, seat.directory, "{what}");
+        tracing::info!(controller = id.0, member.address, member.directory, "{what}");
     }
 
-    fn of_those_left_out(&mut self, now: &MembershipView) {
-        for (id, seen) in &now.probed {
-            let Some(seen) = seen.as_ref().filter(|seen| seen.claims_to_be_voter) else {
+    fn log_excluded(&mut self, view: &MembershipView) {
+        for (id, current) in &view.probed {
+            let Some(current) = current.as_ref().filter(|current| current.claims_to_be_voter) else {
                 continue;
             };
-            if now
+            if view
                 .members
                 .get(id)
-                .is_none_or(|seat| seat.directory != seen.directory)
-                && self.left_out.insert(*id, seen.directory.clone()).as_ref() != Some(&seen.directory)
+                .is_none_or(|member| member.directory != current.directory)
+                && self.excluded.insert(*id, current.directory.clone()).as_ref() != Some(&current.directory)
             {
                 tracing::warn!(
                     controller = id.0,
-                    directory = seen.directory,
+                    directory = current.directory,
                     "a controller is left out: its directory believes in a vote that this quorum does not give it. Start it on \
                      an empty one"
                 );

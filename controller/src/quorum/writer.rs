@@ -13,9 +13,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-use super::floor::{Floor, FloorFile};
-use super::log_backend::{Batch, COMMITTED, Contents, LogBackend, MetaKey, PURGED, VOTE};
-use super::trouble::{may_pass, next_step};
+use super::floor::{FloorFile, StoreFloor};
+use super::log_backend::{COMMITTED, LogBackend, LogContents, MetaKey, PURGED, VOTE, WriteBatch};
+use super::trouble::{is_transient, operator_hint};
 use super::types::{LogId, Vote, encode_log_id, encode_vote};
 
 /// A merged batch stops growing here; what is queued behind goes into the next one.
@@ -24,17 +24,17 @@ const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 const LARGE_BYTES: u64 = 32 * 1024 * 1024;
 const LARGE_FACTOR: u64 = 4;
 /// Pause between two attempts to write a store anew.
-const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
+const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 /// After so many the disk counts as broken, unless it only lacks something.
 const ATTEMPTS_MAX: u32 = 5;
 /// A disk that lacks something for long is told of again after so many.
-const ATTEMPTS_UNTOLD: u32 = 150;
+const ATTEMPTS_PER_WARNING: u32 = 150;
 
 /// Called once the change is durable, or failed.
-pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
+pub type WriteCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// One change to the store.
-pub enum Change {
+pub enum StoreChange {
     /// Entries behind the last one.
     Append(Vec<(u64, Bytes)>),
     /// Drops entries from this index on.
@@ -48,35 +48,39 @@ pub enum Change {
 }
 
 struct Job {
-    change: Change,
-    done: Option<Done>,
+    change: StoreChange,
+    done: Option<WriteCallback>,
 }
 
 /// Hands changes to whoever owns the store. Dropping it waits until a thread has ended and the store is closed; a task
 /// ends by itself.
-pub struct Writer {
+pub struct StoreWriter {
     jobs: Option<UnboundedSender<Job>>,
     thread: Option<JoinHandle<()>>,
     /// Set once nobody waits any more for a disk that lacks something.
-    leaving: Arc<AtomicBool>,
+    shutting_down: Arc<AtomicBool>,
 }
 
-impl Writer {
+impl StoreWriter {
     /// Starts the thread on a store that was loaded, above its floor.
     ///
     /// # Errors
     /// The operating system's, when it gives no thread.
-    pub fn start(backend: impl LogBackend, floor: FloorFile, contents: Contents) -> io::Result<Writer> {
+    pub fn start(
+        backend: impl LogBackend,
+        floor: FloorFile,
+        contents: LogContents,
+    ) -> io::Result<StoreWriter> {
         let (jobs, queue) = unbounded_channel();
-        let commits = Commits::new(backend, floor, contents);
-        let leaving = commits.leaving.clone();
+        let committer = GroupCommitter::new(backend, floor, contents);
+        let shutting_down = committer.shutting_down.clone();
         let thread = std::thread::Builder::new()
             .name("metadata-log".into())
-            .spawn(move || commits.run(queue))?;
-        Ok(Writer {
+            .spawn(move || committer.run(queue))?;
+        Ok(StoreWriter {
             jobs: Some(jobs),
             thread: Some(thread),
-            leaving,
+            shutting_down,
         })
     }
 
@@ -85,27 +89,27 @@ impl Writer {
     pub fn start_task(
         backend: impl LogBackend,
         floor: FloorFile,
-        contents: Contents,
+        contents: LogContents,
         latency: impl FnMut() -> Duration + Send + 'static,
-    ) -> Writer {
+    ) -> StoreWriter {
         let (jobs, queue) = unbounded_channel();
-        let commits = Commits::new(backend, floor, contents);
-        let leaving = commits.leaving.clone();
-        tokio::spawn(commits.run_slowly(queue, latency));
-        Writer {
+        let committer = GroupCommitter::new(backend, floor, contents);
+        let shutting_down = committer.shutting_down.clone();
+        tokio::spawn(committer.run_simulated(queue, latency));
+        StoreWriter {
             jobs: Some(jobs),
             thread: None,
-            leaving,
+            shutting_down,
         }
     }
 
     /// Fails what cannot be written now, instead of waiting until it can: this node is about to stop.
-    pub fn leave(&self) {
-        self.leaving.store(true, Ordering::Relaxed);
+    pub fn begin_shutdown(&self) {
+        self.shutting_down.store(true, Ordering::Relaxed);
     }
 
     /// Queues a change; `done` is called on the writer's thread.
-    pub fn write(&self, change: Change, done: Done) {
+    pub fn write(&self, change: StoreChange, done: WriteCallback) {
         self.send(Job {
             change,
             done: Some(done),
@@ -113,7 +117,7 @@ impl Writer {
     }
 
     /// Queues a hint that nobody waits for.
-    pub fn note(&self, change: Change) {
+    pub fn write_hint(&self, change: StoreChange) {
         self.send(Job { change, done: None });
     }
 
@@ -127,9 +131,9 @@ impl Writer {
     }
 }
 
-impl Drop for Writer {
+impl Drop for StoreWriter {
     fn drop(&mut self) {
-        self.leave();
+        self.begin_shutdown();
         self.jobs = None;
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
@@ -139,34 +143,34 @@ impl Drop for Writer {
     }
 }
 
-struct Commits<B> {
+struct GroupCommitter<B> {
     backend: B,
     floor: FloorFile,
     /// What the store holds, or should.
-    contents: Contents,
-    batch: Batch,
+    contents: LogContents,
+    batch: WriteBatch,
     vote: Option<Vote>,
-    waiting: Vec<Done>,
+    waiting: Vec<WriteCallback>,
     /// The failure that the store did not outlive; everything after it fails alike, for what is on disk is unknown.
     failed: Option<String>,
-    leaving: Arc<AtomicBool>,
+    shutting_down: Arc<AtomicBool>,
 }
 
 /// A batch on its way to the disk.
-struct Written {
+struct UnsyncedBatch {
     /// What may be promised until it is durable, and then.
-    floors: [Floor; 2],
+    floors: [StoreFloor; 2],
     result: io::Result<()>,
 }
 
-impl<B: LogBackend> Commits<B> {
-    fn new(backend: B, floor: FloorFile, contents: Contents) -> Self {
+impl<B: LogBackend> GroupCommitter<B> {
+    fn new(backend: B, floor: FloorFile, contents: LogContents) -> Self {
         Self {
             backend,
             floor,
             contents,
-            leaving: Arc::default(),
-            batch: Batch::default(),
+            shutting_down: Arc::default(),
+            batch: WriteBatch::default(),
             vote: None,
             waiting: Vec::new(),
             failed: None,
@@ -174,52 +178,52 @@ impl<B: LogBackend> Commits<B> {
     }
 
     fn run(mut self, mut queue: UnboundedReceiver<Job>) {
-        self.shrink();
+        self.maybe_compact();
         while let Some(job) = queue.blocking_recv() {
-            self.gather(job, &mut queue);
+            self.drain_queue(job, &mut queue);
             if !self.waiting.is_empty() {
                 let written = self.write();
-                self.settle(written);
-                self.shrink();
+                self.sync_and_acknowledge(written);
+                self.maybe_compact();
             }
         }
         if !self.batch.is_empty() {
             let written = self.write();
-            self.settle(written);
+            self.sync_and_acknowledge(written);
         }
     }
 
-    async fn run_slowly(
+    async fn run_simulated(
         mut self,
         mut queue: UnboundedReceiver<Job>,
         mut latency: impl FnMut() -> Duration + Send,
     ) {
         while let Some(job) = queue.recv().await {
-            self.gather(job, &mut queue);
+            self.drain_queue(job, &mut queue);
             if !self.waiting.is_empty() {
                 let written = self.write();
                 tokio::time::sleep(latency()).await;
-                self.settle(written);
+                self.sync_and_acknowledge(written);
             }
         }
     }
 
     /// Takes a job and everything queued behind it, up to a size.
-    fn gather(&mut self, job: Job, queue: &mut UnboundedReceiver<Job>) {
-        let mut size_bytes = self.take(job);
+    fn drain_queue(&mut self, job: Job, queue: &mut UnboundedReceiver<Job>) {
+        let mut size_bytes = self.merge(job);
         while size_bytes < BATCH_BYTES_MAX
             && let Ok(job) = queue.try_recv()
         {
-            size_bytes += self.take(job);
+            size_bytes += self.merge(job);
         }
     }
 
     /// Merges a job into the open batch, so that applying the batch is applying its jobs in order.
-    fn take(&mut self, job: Job) -> usize {
+    fn merge(&mut self, job: Job) -> usize {
         let Job { change, done } = job;
         #[cfg(feature = "mutants")]
         let done = match (done, &change) {
-            (Some(done), Change::Vote(_)) if crate::mutants::vote_not_synced() => {
+            (Some(done), StoreChange::Vote(_)) if crate::mutants::vote_not_synced() => {
                 done(Ok(()));
                 None
             }
@@ -228,24 +232,24 @@ impl<B: LogBackend> Commits<B> {
         let batch = &mut self.batch;
         let mut size_bytes = 0;
         match change {
-            Change::Append(entries) => {
+            StoreChange::Append(entries) => {
                 size_bytes = entries.iter().map(|(_, entry)| entry.len()).sum();
                 batch.append.extend(entries);
             }
-            Change::TruncateFrom(from) => {
+            StoreChange::TruncateFrom(from) => {
                 batch.append.retain(|(index, _)| *index < from);
                 batch.truncate_from = Some(batch.truncate_from.map_or(from, |other| other.min(from)));
             }
-            Change::Purge(upto) => {
+            StoreChange::Purge(upto) => {
                 batch.append.retain(|(index, _)| upto.index < *index);
                 batch.purge_upto = batch.purge_upto.max(Some(upto.index));
                 put_meta(&mut batch.meta, PURGED, encode_log_id(&upto));
             }
-            Change::Vote(vote) => {
+            StoreChange::Vote(vote) => {
                 put_meta(&mut batch.meta, VOTE, encode_vote(&vote));
                 self.vote = Some(vote);
             }
-            Change::Committed(committed) => {
+            StoreChange::Committed(committed) => {
                 put_meta(&mut batch.meta, COMMITTED, encode_log_id(&committed));
             }
         }
@@ -254,48 +258,48 @@ impl<B: LogBackend> Commits<B> {
     }
 
     /// Writes what was gathered; not durable yet.
-    fn write(&mut self) -> Written {
+    fn write(&mut self) -> UnsyncedBatch {
         let batch = std::mem::take(&mut self.batch);
         let vote = self.vote.take();
         #[cfg(feature = "mutants")]
         if crate::mutants::commit_before_sync() {
             self.waiting.drain(..).for_each(|done| done(Ok(())));
         }
-        let mut lowered = self.floor.held().clone();
+        let mut lowered = self.floor.current().clone();
         if let Some(from) = batch.truncate_from
             && lowered.index.is_some_and(|index| from <= index)
         {
             lowered.index = from.checked_sub(1);
         }
         let last = batch.append.last().map(|(index, _)| *index);
-        let raised = Floor {
+        let raised = StoreFloor {
             vote: vote.or(lowered.vote),
             index: lowered.index.max(last).max(batch.purge_upto),
         };
         // First the promise goes, then what it was about: the other way round a crash in between would look like damage.
         let result = match &self.failed {
-            Some(why) => Err(io::Error::other(why.clone())),
+            Some(reason) => Err(io::Error::other(reason.clone())),
             None => {
                 let written = self.floor.set(lowered.clone());
                 written.and_then(|()| self.backend.apply(&batch))
             }
         };
         self.contents.apply(&batch);
-        Written {
+        UnsyncedBatch {
             floors: [lowered, raised],
             result,
         }
     }
 
     /// Makes it durable, raises the floor, and tells everybody who waits.
-    fn settle(&mut self, written: Written) {
-        let Written { floors, result } = written;
+    fn sync_and_acknowledge(&mut self, written: UnsyncedBatch) {
+        let UnsyncedBatch { floors, result } = written;
         let [_, raised] = &floors;
         let durable = result
             .and_then(|()| self.backend.sync())
             .and_then(|()| self.floor.set(raised.clone()));
         let result = match durable {
-            Err(fault) if self.failed.is_none() => self.begin_anew(fault, &floors),
+            Err(fault) if self.failed.is_none() => self.rebuild_with_retry(fault, &floors),
             done => done,
         };
         if let Err(fault) = &result
@@ -314,10 +318,10 @@ impl<B: LogBackend> Commits<B> {
 
     /// Nobody knows what a store holds that failed, but what it should hold is known: a new one gets that. A disk that is
     /// full, or a process that ran out of something, is waited for, and nothing is promised meanwhile.
-    fn begin_anew(&mut self, fault: io::Error, floors: &[Floor; 2]) -> io::Result<()> {
+    fn rebuild_with_retry(&mut self, fault: io::Error, floors: &[StoreFloor; 2]) -> io::Result<()> {
         let mut attempts = 0_u32;
         loop {
-            let again = match self.renewed(floors) {
+            let again = match self.rebuild(floors) {
                 Ok(()) => {
                     tracing::warn!(%fault, "the metadata log could not be written, and was written anew");
                     return Ok(());
@@ -325,33 +329,33 @@ impl<B: LogBackend> Commits<B> {
                 Err(again) if again.kind() == io::ErrorKind::Unsupported => return Err(fault),
                 Err(again) => again,
             };
-            let gives_up = ATTEMPTS_MAX <= attempts && !may_pass(&again);
-            if gives_up || self.leaving.load(Ordering::Relaxed) {
+            let is_fatal = ATTEMPTS_MAX <= attempts && !is_transient(&again);
+            if is_fatal || self.shutting_down.load(Ordering::Relaxed) {
                 return Err(again);
             }
-            if attempts.is_multiple_of(ATTEMPTS_UNTOLD) {
-                let next_step = next_step(&again);
+            if attempts.is_multiple_of(ATTEMPTS_PER_WARNING) {
+                let next_step = operator_hint(&again);
                 tracing::warn!(%fault, %again, next_step, "the metadata log cannot be written for now, this node waits");
             }
             attempts += 1;
-            std::thread::sleep(ATTEMPT_PAUSE);
+            std::thread::sleep(RETRY_BACKOFF);
         }
     }
 
-    fn renewed(&mut self, [lowered, raised]: &[Floor; 2]) -> io::Result<()> {
+    fn rebuild(&mut self, [lowered, raised]: &[StoreFloor; 2]) -> io::Result<()> {
         self.floor.set(lowered.clone())?;
-        self.floor.write_again()?;
-        self.backend.renew(&self.contents)?;
+        self.floor.rewrite()?;
+        self.backend.rebuild(&self.contents)?;
         self.floor.set(raised.clone())
     }
 
     /// Writes a store anew that takes far more room than it holds, which bounds what sled keeps in memory, too.
-    fn shrink(&mut self) {
+    fn maybe_compact(&mut self) {
         let size_bytes = self.backend.size_bytes();
         if size_bytes < LARGE_BYTES || size_bytes < LARGE_FACTOR * self.contents.size_bytes() {
             return;
         }
-        match self.backend.renew(&self.contents) {
+        match self.backend.rebuild(&self.contents) {
             Ok(()) => tracing::debug!(size_bytes, "the metadata log was written anew, to take less room"),
             Err(fault) => tracing::debug!(%fault, "the metadata log stays as large as it is for now"),
         }
@@ -360,7 +364,7 @@ impl<B: LogBackend> Commits<B> {
 
 fn put_meta(meta: &mut Vec<(MetaKey, Bytes)>, key: MetaKey, value: Bytes) {
     match meta.iter_mut().find(|(name, _)| *name == key) {
-        Some((_, held)) => *held = value,
+        Some((_, current)) => *current = value,
         None => meta.push((key, value)),
     }
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use host::{Disk, EntryKind, File, OpenMode};
 
-const PIECE_BYTES: usize = 64 * 1024;
+const CHUNK_BYTES: usize = 64 * 1024;
 /// Space is given to a file in blocks of no less than this.
 const BLOCK_BYTES: usize = 4096;
 
@@ -16,41 +16,43 @@ const BLOCK_BYTES: usize = 4096;
 ///
 /// # Errors
 /// The disk's.
-pub fn write_again(disk: &dyn Disk, path: &Path) -> io::Result<()> {
-    match write_copy(disk, path) {
-        Err(fault) if fault.kind() == io::ErrorKind::StorageFull => write_onto_itself(disk, path),
+pub fn rewrite_file(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+    match rewrite_via_copy(disk, path) {
+        Err(fault) if fault.kind() == io::ErrorKind::StorageFull => rewrite_in_place(disk, path),
         done => done,
     }
 }
 
 /// A copy takes the place of the file: a file system may have no place on the disk for pages that it failed to write, and
 /// writes them to nowhere from then on.
-fn write_copy(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+fn rewrite_via_copy(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     let Some(dir) = path.parent() else {
         return Err(io::ErrorKind::InvalidInput.into());
     };
     // Beside the folder, for whoever owns that looks at every name in it.
-    let beside = dir.with_extension("again");
-    let copied = disk.open(&beside, OpenMode::CreateOrWrite).and_then(|copy| {
+    let temp_path = dir.with_extension("again");
+    let copied = disk.open(&temp_path, OpenMode::CreateOrWrite).and_then(|copy| {
         copy.set_len(0)?;
         let file = disk.open(path, OpenMode::Read)?;
-        pieces(file.as_ref(), |piece, at| put_blocks(copy.as_ref(), piece, at))?;
+        for_each_chunk(file.as_ref(), |chunk, at| {
+            write_nonzero_blocks(copy.as_ref(), chunk, at)
+        })?;
         copy.set_len(file.len()?)?;
         copy.sync_all()
     });
     if let Err(fault) = copied {
         // What a full disk gave is given back; what is left of it otherwise does no harm.
-        let _ = disk.remove_file(&beside);
+        let _ = disk.remove_file(&temp_path);
         return Err(fault);
     }
-    disk.rename(&beside, path)?;
+    disk.rename(&temp_path, path)?;
     disk.sync_dir(dir)?;
     dir.parent().map_or(Ok(()), |above| disk.sync_dir(above))
 }
 
-fn write_onto_itself(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+fn rewrite_in_place(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     let file = disk.open(path, OpenMode::Write)?;
-    let put_all = || pieces(file.as_ref(), |piece, at| put(file.as_ref(), piece, at));
+    let put_all = || for_each_chunk(file.as_ref(), |chunk, at| write_chunk(file.as_ref(), chunk, at));
     put_all()?;
     // A failure that was never told to anybody comes now, though it is older than this process: it is told once.
     file.sync_all().or_else(|_| {
@@ -59,15 +61,15 @@ fn write_onto_itself(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     })
 }
 
-fn pieces(file: &dyn File, mut take: impl FnMut(&[u8], u64) -> io::Result<()>) -> io::Result<()> {
-    let mut piece = vec![0; PIECE_BYTES];
+fn for_each_chunk(file: &dyn File, mut take: impl FnMut(&[u8], u64) -> io::Result<()>) -> io::Result<()> {
+    let mut chunk = vec![0; CHUNK_BYTES];
     let mut at = 0;
     loop {
-        let read = file.read_at(&mut piece, at)?;
+        let read = file.read_at(&mut chunk, at)?;
         if read == 0 {
             return Ok(());
         }
-        take(&piece[..read], at)?;
+        take(&chunk[..read], at)?;
         at += read as u64;
     }
 }
@@ -76,27 +78,27 @@ fn pieces(file: &dyn File, mut take: impl FnMut(&[u8], u64) -> io::Result<()>) -
 ///
 /// # Errors
 /// The disk's.
-pub fn write_folder_again(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+pub fn rewrite_dir(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     for entry in disk.list(dir)? {
         let path = dir.join(&entry.name);
         match entry.kind {
-            EntryKind::File => write_again(disk, &path)?,
-            EntryKind::Directory => write_folder_again(disk, &path)?,
+            EntryKind::File => rewrite_file(disk, &path)?,
+            EntryKind::Directory => rewrite_dir(disk, &path)?,
         }
     }
     disk.sync_dir(dir)
 }
 
 /// Only a hole needs room, and one that stays a hole is read as it was.
-fn put(file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
+fn write_chunk(file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
     match file.write_at(bytes, at) {
-        Err(fault) if fault.kind() == io::ErrorKind::StorageFull => put_blocks(file, bytes, at),
+        Err(fault) if fault.kind() == io::ErrorKind::StorageFull => write_nonzero_blocks(file, bytes, at),
         done => done,
     }
 }
 
 /// Leaves holes where there are only zeros.
-fn put_blocks(file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
+fn write_nonzero_blocks(file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
     let blocks = bytes.chunks(BLOCK_BYTES).enumerate();
     for (number, block) in blocks.filter(|(_, block)| block.iter().any(|byte| *byte != 0)) {
         file.write_at(block, at + (number * BLOCK_BYTES) as u64)?;
@@ -116,12 +118,12 @@ mod tests {
         disk.create_dir_all(dir).unwrap();
         let file = disk.open(&path, OpenMode::CreateNew).unwrap();
         disk.sync_dir(dir).unwrap();
-        file.write_at(&[7; PIECE_BYTES + 9], 0).unwrap();
+        file.write_at(&[7; CHUNK_BYTES + 9], 0).unwrap();
         disk.fail_next_sync(SyncFault::Lies);
         file.sync_data().unwrap();
         let (writes, syncs) = disk.writes_and_syncs();
 
-        write_folder_again(&disk, dir).unwrap();
+        rewrite_dir(&disk, dir).unwrap();
 
         let (writes_now, syncs_now) = disk.writes_and_syncs();
         assert!(
@@ -129,6 +131,6 @@ mod tests {
             "all of it, and a sync"
         );
         disk.crash(1);
-        assert_eq!(disk.read_file(&path, u64::MAX).unwrap(), [7; PIECE_BYTES + 9]);
+        assert_eq!(disk.read_file(&path, u64::MAX).unwrap(), [7; CHUNK_BYTES + 9]);
     }
 }

@@ -14,35 +14,36 @@ use millrace_proto::v1;
 use millrace_proto::v1::RefusalKind;
 use tonic::{Request, Response, Status};
 
-use super::caller::{broker_itself, on_behalf_of};
+use super::caller::{broker_origin, client_origin};
 use super::denials;
-use super::desk::Desk;
-use super::refusal::{malformed, refused};
+use super::desk::ServiceContext;
+use super::refusal::{malformed, new_refusal};
 use super::requests::{config_alteration, directories, more_partitions, new_topic, proposal, topic_ref};
-use crate::claims::Claims;
-use crate::directory::draw;
-use crate::inbox::{Answer, Asking};
+use crate::claims::CallerIdentity;
+use crate::directory::random_u128;
+use crate::inbox::{CommandOrigin, CommandResult};
 
 /// Takes commands.
-pub struct Admin(pub Arc<Desk>);
+#[doc(alias = "ControllerApis")]
+pub struct AdminService(pub Arc<ServiceContext>);
 
 /// What the core says to a command that is not this one's: a defect of ours.
-pub(super) fn out_of_place(reply: &Reply) -> Refusal {
+pub(super) fn unexpected_reply(reply: &Reply) -> Refusal {
     Refusal::DecisionFailed(format!("a reply that does not belong to its command: {reply:?}"))
 }
 
 /// An answer, and for so long the client is to ask nothing more.
-fn throttled(answer: Answer) -> (Answer, i32) {
-    match answer.result {
+fn split_throttle(response: CommandResult) -> (CommandResult, i32) {
+    match response.result {
         Ok(Reply::Throttled { throttle_ms, reply }) => {
             let result = Ok(*reply);
-            (Answer { result, ..answer }, throttle_ms)
+            (CommandResult { result, ..response }, throttle_ms)
         }
-        result => (Answer { result, ..answer }, 0),
+        result => (CommandResult { result, ..response }, 0),
     }
 }
 
-impl Admin {
+impl AdminService {
     /// What a command may draw from: the random bits in the name of its request, so that a retry draws the same, else
     /// bits of our own.
     fn entropy(&self, caller: Option<&v1::Caller>) -> u128 {
@@ -51,32 +52,32 @@ impl Admin {
             let bits = id.get(id.len().checked_sub(32)?..)?;
             u128::from_str_radix(bits, 16).ok()
         });
-        named.unwrap_or_else(|| draw(self.0.entropy.as_ref()))
+        named.unwrap_or_else(|| random_u128(self.0.entropy.as_ref()))
     }
 
-    pub(super) async fn ask(&self, command: Command, asking: Asking) -> Answer {
+    pub(super) async fn execute(&self, command: Command, origin: CommandOrigin) -> CommandResult {
         let inbox = &self.0.inbox;
-        let (arrived, requester) = (inbox.moment(), asking.requester.clone());
-        let answer = inbox.hand_in(command, asking, None, arrived).await.answer().await;
+        let (arrived, requester) = (inbox.now(), origin.requester.clone());
+        let result = inbox.submit(command, origin, None, arrived).await.wait().await;
         if let Some(requester) = requester {
-            denials::note(&self.0.denials, &requester, &answer.result);
+            denials::record_denials(&self.0.denials, &requester, &result.result);
         }
-        answer
+        result
     }
 
-    pub(super) fn refused(&self, refusal: &Refusal) -> Option<v1::Refusal> {
-        Some(self.0.refusal(refusal))
+    pub(super) fn encode_refusal(&self, refusal: &Refusal) -> Option<v1::Refusal> {
+        Some(self.0.encode_refusal(refusal))
     }
 
-    fn creation(&self, creation: CreateTopicResult) -> v1::NewTopicResult {
+    fn encode_create_result(&self, creation: CreateTopicResult) -> v1::NewTopicResult {
         use v1::new_topic_result::Result as Made;
         let result = match creation.result {
-            Ok(made) => Made::Made(v1::TopicMade {
-                topic_id: made.topic.to_string(),
-                partitions: made.partitions,
-                replication_factor: made.replication_factor,
+            Ok(created) => Made::Made(v1::TopicMade {
+                topic_id: created.topic.to_string(),
+                partitions: created.partitions,
+                replication_factor: created.replication_factor,
             }),
-            Err(refusal) => Made::Refused(self.0.refusal(&refusal)),
+            Err(refusal) => Made::Refused(self.0.encode_refusal(&refusal)),
         };
         v1::NewTopicResult {
             name: creation.name,
@@ -84,15 +85,15 @@ impl Admin {
         }
     }
 
-    fn deletion(&self, deletion: DeleteTopicResult) -> v1::DeleteTopicResult {
+    fn encode_delete_result(&self, deletion: DeleteTopicResult) -> v1::DeleteTopicResult {
         v1::DeleteTopicResult {
             name: deletion.name,
             topic_id: deletion.topic.map(|id| id.to_string()),
-            refused: deletion.refusal.map(|refusal| self.0.refusal(&refusal)),
+            refused: deletion.refusal.map(|refusal| self.0.encode_refusal(&refusal)),
         }
     }
 
-    fn outcome(&self, outcome: PartitionOutcome) -> v1::PartitionOutcome {
+    fn encode_partition_outcome(&self, outcome: PartitionOutcome) -> v1::PartitionOutcome {
         let partition = outcome.partition;
         let named = v1::PartitionOutcome {
             topic_id: partition.topic.to_string(),
@@ -101,15 +102,15 @@ impl Admin {
         };
         match outcome.result {
             Err(refusal) => v1::PartitionOutcome {
-                refused: self.refused(&refusal),
+                refused: self.encode_refusal(&refusal),
                 ..named
             },
-            Ok(standing) => v1::PartitionOutcome {
-                leader: standing.leader.map(|leader| leader.0),
-                leader_epoch: standing.leader_epoch.0,
-                in_sync: standing.isr.iter().map(|broker| broker.0).collect(),
-                recovering: standing.recovery == LeaderRecovery::Recovering,
-                partition_epoch: standing.epoch.0,
+            Ok(status) => v1::PartitionOutcome {
+                leader: status.leader.map(|leader| leader.0),
+                leader_epoch: status.leader_epoch.0,
+                in_sync: status.isr.iter().map(|broker| broker.0).collect(),
+                recovering: status.recovery == LeaderRecovery::Recovering,
+                partition_epoch: status.epoch.0,
                 ..named
             },
         }
@@ -117,7 +118,7 @@ impl Admin {
 }
 
 #[tonic::async_trait]
-impl v1::admin_server::Admin for Admin {
+impl v1::admin_server::Admin for AdminService {
     async fn create_topics(
         &self,
         request: Request<v1::CreateTopicsRequest>,
@@ -130,18 +131,22 @@ impl v1::admin_server::Admin for Admin {
             strict_quota: request.strict_quota,
             entropy: self.entropy(request.caller.as_ref()),
         });
-        let (answer, throttle_ms) = throttled(self.ask(command, on_behalf_of(request.caller)).await);
+        let (result, throttle_ms) =
+            split_throttle(self.execute(command, client_origin(request.caller)).await);
         let mut reply = v1::CreateTopicsReply {
-            visible_at: answer.visible_at.0,
+            visible_at: result.visible_at.0,
             throttle_ms,
             ..Default::default()
         };
-        match answer.result {
+        match result.result {
             Ok(Reply::TopicsCreated(topics)) => {
-                reply.topics = topics.into_iter().map(|topic| self.creation(topic)).collect();
+                reply.topics = topics
+                    .into_iter()
+                    .map(|topic| self.encode_create_result(topic))
+                    .collect();
             }
-            Ok(other) => reply.refusal = self.refused(&out_of_place(&other)),
-            Err(refusal) => reply.refusal = self.refused(&refusal),
+            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
+            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
         }
         Ok(Response::new(reply))
     }
@@ -166,18 +171,22 @@ impl v1::admin_server::Admin for Admin {
             timeout_ms: request.timeout_ms,
             strict_quota: request.strict_quota,
         });
-        let (answer, throttle_ms) = throttled(self.ask(command, on_behalf_of(request.caller)).await);
+        let (result, throttle_ms) =
+            split_throttle(self.execute(command, client_origin(request.caller)).await);
         let mut reply = v1::DeleteTopicsReply {
-            visible_at: answer.visible_at.0,
+            visible_at: result.visible_at.0,
             throttle_ms,
             ..Default::default()
         };
-        match answer.result {
+        match result.result {
             Ok(Reply::TopicsDeleted(topics)) => {
-                reply.topics = topics.into_iter().map(|topic| self.deletion(topic)).collect();
+                reply.topics = topics
+                    .into_iter()
+                    .map(|topic| self.encode_delete_result(topic))
+                    .collect();
             }
-            Ok(other) => reply.refusal = self.refused(&out_of_place(&other)),
-            Err(refusal) => reply.refusal = self.refused(&refusal),
+            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
+            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
         }
         Ok(Response::new(reply))
     }
@@ -186,10 +195,10 @@ impl v1::admin_server::Admin for Admin {
         &self,
         request: Request<v1::AlterPartitionRequest>,
     ) -> Result<Response<v1::AlterPartitionReply>, Status> {
-        let (claims, request) = (Claims::of(&request), request.into_inner());
-        if let Err(why) = claims.expect_broker(request.broker) {
+        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
+        if let Err(reason) = caller.verify_broker(request.broker) {
             return Ok(Response::new(v1::AlterPartitionReply {
-                refusal: Some(refused(RefusalKind::InvalidRequest, why)),
+                refusal: Some(new_refusal(RefusalKind::InvalidRequest, reason)),
                 ..Default::default()
             }));
         }
@@ -208,17 +217,17 @@ impl v1::admin_server::Admin for Admin {
             epoch: BrokerEpoch(request.broker_epoch),
             partitions,
         });
-        let answer = self.ask(command, broker_itself(request.broker)).await;
+        let result = self.execute(command, broker_origin(request.broker)).await;
         let mut reply = v1::AlterPartitionReply::default();
-        match answer.result {
+        match result.result {
             Ok(Reply::PartitionsAltered(outcomes)) => {
                 reply.partitions = outcomes
                     .into_iter()
-                    .map(|outcome| self.outcome(outcome))
+                    .map(|outcome| self.encode_partition_outcome(outcome))
                     .collect();
             }
-            Ok(other) => reply.refusal = self.refused(&out_of_place(&other)),
-            Err(refusal) => reply.refusal = self.refused(&refusal),
+            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
+            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
         }
         Ok(Response::new(reply))
     }
@@ -227,10 +236,10 @@ impl v1::admin_server::Admin for Admin {
         &self,
         request: Request<v1::AllocateProducerIdsRequest>,
     ) -> Result<Response<v1::AllocateProducerIdsReply>, Status> {
-        let (claims, request) = (Claims::of(&request), request.into_inner());
-        if let Err(why) = claims.expect_broker(request.broker) {
+        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
+        if let Err(reason) = caller.verify_broker(request.broker) {
             return Ok(Response::new(v1::AllocateProducerIdsReply {
-                refusal: Some(refused(RefusalKind::InvalidRequest, why)),
+                refusal: Some(new_refusal(RefusalKind::InvalidRequest, reason)),
                 ..Default::default()
             }));
         }
@@ -238,15 +247,15 @@ impl v1::admin_server::Admin for Admin {
             broker: BrokerId(request.broker),
             epoch: BrokerEpoch(request.broker_epoch),
         };
-        let answer = self.ask(command, broker_itself(request.broker)).await;
+        let result = self.execute(command, broker_origin(request.broker)).await;
         let mut reply = v1::AllocateProducerIdsReply::default();
-        match answer.result {
+        match result.result {
             Ok(Reply::ProducerIds { first, count }) => {
                 reply.first = first.0;
                 reply.count = count;
             }
-            Ok(other) => reply.refusal = self.refused(&out_of_place(&other)),
-            Err(refusal) => reply.refusal = self.refused(&refusal),
+            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
+            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
         }
         Ok(Response::new(reply))
     }
@@ -255,16 +264,19 @@ impl v1::admin_server::Admin for Admin {
         &self,
         request: Request<v1::AssignDirectoriesRequest>,
     ) -> Result<Response<v1::AssignDirectoriesReply>, Status> {
-        let (claims, request) = (Claims::of(&request), request.into_inner());
+        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
         let mut reply = v1::AssignDirectoriesReply::default();
-        match (claims.expect_broker(request.broker), directories(&request)) {
-            (Err(why), _) => reply.refusal = Some(refused(RefusalKind::InvalidRequest, why)),
+        match (caller.verify_broker(request.broker), directories(&request)) {
+            (Err(reason), _) => reply.refusal = Some(new_refusal(RefusalKind::InvalidRequest, reason)),
             (_, Err(problem)) => reply.refusal = Some(malformed(RefusalKind::InvalidRequest, &problem)),
             (Ok(()), Ok(command)) => {
                 let command = Command::AssignDirectories(command);
-                let answer = self.ask(command, broker_itself(request.broker)).await;
-                reply.visible_at = answer.visible_at.0;
-                reply.refusal = answer.result.err().and_then(|refusal| self.refused(&refusal));
+                let result = self.execute(command, broker_origin(request.broker)).await;
+                reply.visible_at = result.visible_at.0;
+                reply.refusal = result
+                    .result
+                    .err()
+                    .and_then(|refusal| self.encode_refusal(&refusal));
             }
         }
         Ok(Response::new(reply))
@@ -282,20 +294,21 @@ impl v1::admin_server::Admin for Admin {
             strict_quota: request.strict_quota,
             entropy: self.entropy(request.caller.as_ref()),
         });
-        let (answer, throttle_ms) = throttled(self.ask(command, on_behalf_of(request.caller)).await);
+        let (response, throttle_ms) =
+            split_throttle(self.execute(command, client_origin(request.caller)).await);
         let mut reply = v1::CreatePartitionsReply {
-            visible_at: answer.visible_at.0,
+            visible_at: response.visible_at.0,
             throttle_ms,
             ..Default::default()
         };
         let result = |outcome: CreatePartitionsOutcome| v1::MorePartitionsResult {
             name: outcome.name,
-            refused: outcome.refusal.map(|refusal| self.0.refusal(&refusal)),
+            refused: outcome.refusal.map(|refusal| self.0.encode_refusal(&refusal)),
         };
-        match answer.result {
+        match response.result {
             Ok(Reply::PartitionsCreated(topics)) => reply.topics = topics.into_iter().map(result).collect(),
-            Ok(other) => reply.refusal = self.refused(&out_of_place(&other)),
-            Err(refusal) => reply.refusal = self.refused(&refusal),
+            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
+            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
         }
         Ok(Response::new(reply))
     }
@@ -319,20 +332,20 @@ impl v1::admin_server::Admin for Admin {
             resources,
             validate_only: request.validate_only,
         });
-        let answer = self.ask(command, on_behalf_of(request.caller)).await;
+        let response = self.execute(command, client_origin(request.caller)).await;
         let mut reply = v1::AlterConfigsReply {
-            visible_at: answer.visible_at.0,
+            visible_at: response.visible_at.0,
             ..Default::default()
         };
         let result = |refused: Option<Refusal>| v1::ConfigResult {
-            refused: refused.map(|refusal| self.0.refusal(&refusal)),
+            refused: refused.map(|refusal| self.0.encode_refusal(&refusal)),
         };
-        match answer.result {
+        match response.result {
             Ok(Reply::ConfigsAltered(refusals)) => {
                 reply.resources = refusals.into_iter().map(result).collect();
             }
-            Ok(other) => reply.refusal = self.refused(&out_of_place(&other)),
-            Err(refusal) => reply.refusal = self.refused(&refusal),
+            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
+            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
         }
         Ok(Response::new(reply))
     }
@@ -355,9 +368,9 @@ impl v1::admin_server::Admin for Admin {
             partitions,
             timeout_ms: request.timeout_ms,
         });
-        let answer = self.ask(command, on_behalf_of(request.caller)).await;
+        let response = self.execute(command, client_origin(request.caller)).await;
         let mut reply = v1::ElectLeadersReply {
-            visible_at: answer.visible_at.0,
+            visible_at: response.visible_at.0,
             ..Default::default()
         };
         let result = |outcome: ElectionOutcome| v1::ElectionResult {
@@ -365,14 +378,14 @@ impl v1::admin_server::Admin for Admin {
                 topic: outcome.topic,
                 partition: outcome.partition,
             }),
-            refused: outcome.refusal.map(|refusal| self.0.refusal(&refusal)),
+            refused: outcome.refusal.map(|refusal| self.0.encode_refusal(&refusal)),
         };
-        match answer.result {
+        match response.result {
             Ok(Reply::LeadersElected(outcomes)) => {
                 reply.elections = outcomes.into_iter().map(result).collect();
             }
-            Ok(other) => reply.refusal = self.refused(&out_of_place(&other)),
-            Err(refusal) => reply.refusal = self.refused(&refusal),
+            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
+            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
         }
         Ok(Response::new(reply))
     }
@@ -381,62 +394,74 @@ impl v1::admin_server::Admin for Admin {
         &self,
         request: Request<v1::CreateAclsRequest>,
     ) -> Result<Response<v1::CreateAclsReply>, Status> {
-        Ok(Response::new(self.add_acls(request.into_inner()).await))
+        Ok(Response::new(self.handle_create_acls(request.into_inner()).await))
     }
 
     async fn delete_acls(
         &self,
         request: Request<v1::DeleteAclsRequest>,
     ) -> Result<Response<v1::DeleteAclsReply>, Status> {
-        Ok(Response::new(self.remove_acls(request.into_inner()).await))
+        Ok(Response::new(self.handle_delete_acls(request.into_inner()).await))
     }
 
     async fn alter_client_quotas(
         &self,
         request: Request<v1::AlterClientQuotasRequest>,
     ) -> Result<Response<v1::AlterClientQuotasReply>, Status> {
-        Ok(Response::new(self.alter_quotas(request.into_inner()).await))
+        Ok(Response::new(
+            self.handle_alter_client_quotas(request.into_inner()).await,
+        ))
     }
 
     async fn alter_user_scram_credentials(
         &self,
         request: Request<v1::AlterUserScramCredentialsRequest>,
     ) -> Result<Response<v1::AlterUserScramCredentialsReply>, Status> {
-        Ok(Response::new(self.alter_credentials(request.into_inner()).await))
+        Ok(Response::new(
+            self.handle_alter_scram_credentials(request.into_inner()).await,
+        ))
     }
 
     async fn reassign(
         &self,
         request: Request<v1::ReassignRequest>,
     ) -> Result<Response<v1::ReassignReply>, Status> {
-        Ok(Response::new(self.move_replicas(request.into_inner()).await))
+        Ok(Response::new(self.handle_reassign(request.into_inner()).await))
     }
 
     async fn unregister_broker(
         &self,
         request: Request<v1::UnregisterBrokerRequest>,
     ) -> Result<Response<v1::UnregisterBrokerReply>, Status> {
-        Ok(Response::new(self.forget_broker(request.into_inner()).await))
+        Ok(Response::new(
+            self.handle_unregister_broker(request.into_inner()).await,
+        ))
     }
 
     async fn update_features(
         &self,
         request: Request<v1::UpdateFeaturesRequest>,
     ) -> Result<Response<v1::UpdateFeaturesReply>, Status> {
-        Ok(Response::new(self.finalise(request.into_inner()).await))
+        Ok(Response::new(
+            self.handle_update_features(request.into_inner()).await,
+        ))
     }
 
     async fn preview_election(
         &self,
         request: Request<v1::NamedPartition>,
     ) -> Result<Response<v1::PreviewElectionReply>, Status> {
-        Ok(Response::new(self.preview(request.into_inner()).await))
+        Ok(Response::new(
+            self.handle_preview_election(request.into_inner()).await,
+        ))
     }
 
     async fn change_voter(
         &self,
         request: Request<v1::ChangeVoterRequest>,
     ) -> Result<Response<v1::ChangeVoterReply>, Status> {
-        Ok(Response::new(self.change_seat(request.into_inner()).await))
+        Ok(Response::new(
+            self.handle_change_voter(request.into_inner()).await,
+        ))
     }
 }

@@ -5,13 +5,13 @@ use metadata::batch::Provenance;
 use metadata::principal::Principal;
 use millrace_proto::v1;
 
-use crate::inbox::Asking;
+use crate::inbox::CommandOrigin;
 
 /// A client that a broker speaks for. One that is not named as it must be has nobody's rights. Where there is no client, the
 /// broker asks for itself: only nodes come in here.
-pub fn on_behalf_of(caller: Option<v1::Caller>) -> Asking {
+pub fn client_origin(caller: Option<v1::Caller>) -> CommandOrigin {
     let Some(caller) = caller else {
-        return Asking {
+        return CommandOrigin {
             provenance: Provenance {
                 actor: "a broker".to_owned(),
                 ..Provenance::default()
@@ -27,7 +27,7 @@ pub fn on_behalf_of(caller: Option<v1::Caller>) -> Asking {
         host: caller.client_host.parse().unwrap_or(UNKNOWN_HOST),
         client_id: caller.client_id.clone(),
     };
-    Asking {
+    CommandOrigin {
         provenance: Provenance {
             actor: caller.principal,
             client_id: caller.client_id,
@@ -42,8 +42,8 @@ pub fn on_behalf_of(caller: Option<v1::Caller>) -> Asking {
 const UNKNOWN_HOST: std::net::IpAddr = std::net::IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED);
 
 /// A broker that acts for itself.
-pub fn broker_itself(broker: i32) -> Asking {
-    Asking {
+pub fn broker_origin(broker: i32) -> CommandOrigin {
+    CommandOrigin {
         provenance: Provenance {
             actor: format!("broker {broker}"),
             ..Provenance::default()
@@ -63,14 +63,14 @@ mod tests {
             client_host: "10.0.0.1".to_owned(),
             ..Default::default()
         };
-        let asker = |caller| {
-            let requester = on_behalf_of(caller).requester;
+        let auth_context = |caller| {
+            let requester = client_origin(caller).requester;
             requester.map(|requester| (requester.principal, requester.host.to_string()))
         };
         let alice = (Principal::user("alice"), "10.0.0.1".to_owned());
-        assert_eq!(asker(Some(client)), Some(alice));
+        assert_eq!(auth_context(Some(client)), Some(alice));
         let nobody = (Principal::anonymous(), "0.0.0.0".to_owned());
-        assert_eq!(asker(Some(v1::Caller::default())), Some(nobody));
-        assert_eq!(asker(None), None);
+        assert_eq!(auth_context(Some(v1::Caller::default())), Some(nobody));
+        assert_eq!(auth_context(None), None);
     }
 }

@@ -17,65 +17,65 @@ use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
 
 /// Connections that wait to be served.
-const WAITING_MAX: usize = 16;
+const QUEUE_CAPACITY: usize = 16;
 /// How long one may take to say who it is when descriptors run short.
-const SILENCE_MAX: Duration = Duration::from_secs(1);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A listener, and who may come in there.
-pub struct Entrance {
+pub struct ControllerAcceptor {
     /// Where they come from.
     pub listener: Listener,
     /// Its name in the configuration.
     pub name: String,
     /// How nodes show who they are; `Exhausted` is in plain text.
-    pub nodes: Option<NodeSecurity>,
+    pub node_security: Option<NodeSecurity>,
     /// Where those are counted who may not.
-    pub turned_away: Arc<observe::RejectedConnections>,
+    pub rejected_connections: Arc<observe::RejectedConnections>,
 }
 
 /// Those who connect until this node stops. Nothing listens from that moment on: brokers that stop as well see by it that
 /// nobody is left to let them go.
-pub fn callers(
-    entrance: Entrance,
+pub fn accept_connections(
+    listener_config: ControllerAcceptor,
     mut stop: watch::Receiver<bool>,
 ) -> ReceiverStream<io::Result<InboundConnection>> {
-    let (callers, accepted) = mpsc::channel(WAITING_MAX);
-    let Entrance {
+    let (sender, accepted) = mpsc::channel(QUEUE_CAPACITY);
+    let ControllerAcceptor {
         listener,
         name,
-        nodes,
-        turned_away,
-    } = entrance;
-    let greeter = Arc::new(Greeter {
-        gate: NodeAuthenticator::new(nodes),
+        node_security,
+        rejected_connections,
+    } = listener_config;
+    let handshaker = Arc::new(Handshaker {
+        authenticator: NodeAuthenticator::new(node_security),
         name,
-        turned_away,
-        callers,
+        rejected_connections,
+        accepted: sender,
     });
     tokio::spawn(async move {
-        let mut door = Acceptor::new("controller", listener);
+        let mut acceptor = Acceptor::new("controller", listener);
         // Whoever has not said who he is when this ends is not waited for.
-        let mut greetings = JoinSet::new();
+        let mut handshakes = JoinSet::new();
         loop {
-            let (stream, address, room) = tokio::select! {
-                next = door.accept() => next,
+            let (stream, address, headroom) = tokio::select! {
+                next = acceptor.accept() => next,
                 _ = stop.wait_for(|stop| *stop) => return,
-                () = greeter.callers.closed() => return,
+                () = handshaker.accepted.closed() => return,
             };
-            while greetings.try_join_next().is_some() {}
-            let greeting = greeter.clone().greet(stream, address);
-            match room {
+            while handshakes.try_join_next().is_some() {}
+            let handshake = handshaker.clone().handshake(stream, address);
+            match headroom {
                 FdHeadroom::Available => {
-                    greetings.spawn(greeting);
+                    handshakes.spawn(handshake);
                 }
                 FdHeadroom::Reserved => {
-                    door.warn_out_of_fds();
-                    greetings.spawn(async move {
+                    acceptor.warn_out_of_fds();
+                    handshakes.spawn(async move {
                         // Out of time: the connection is closed.
-                        let _ = tokio::time::timeout(SILENCE_MAX, greeting).await;
+                        let _ = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await;
                     });
                 }
-                FdHeadroom::Exhausted => door.warn_out_of_fds(),
+                FdHeadroom::Exhausted => acceptor.warn_out_of_fds(),
             }
         }
     });
@@ -83,22 +83,22 @@ pub fn callers(
 }
 
 /// Lets callers in.
-struct Greeter {
-    gate: NodeAuthenticator,
+struct Handshaker {
+    authenticator: NodeAuthenticator,
     name: String,
-    turned_away: Arc<observe::RejectedConnections>,
-    callers: mpsc::Sender<io::Result<InboundConnection>>,
+    rejected_connections: Arc<observe::RejectedConnections>,
+    accepted: mpsc::Sender<io::Result<InboundConnection>>,
 }
 
-impl Greeter {
-    async fn greet(self: Arc<Self>, stream: TcpStream, address: SocketAddr) {
-        match self.gate.authenticate(stream, address).await {
+impl Handshaker {
+    async fn handshake(self: Arc<Self>, stream: TcpStream, address: SocketAddr) {
+        match self.authenticator.authenticate(stream, address).await {
             // The server lives until this node stops.
-            Ok(called) => drop(self.callers.send(Ok(called)).await),
+            Ok(connection) => drop(self.accepted.send(Ok(connection)).await),
             Err(NodeAuthError::Disconnected) => tracing::debug!(%address, "a caller said nothing"),
-            Err(why) => self
-                .turned_away
-                .record(&self.name, address.ip(), why.kind(), &why),
+            Err(reason) => self
+                .rejected_connections
+                .record(&self.name, address.ip(), reason.kind(), &reason),
         }
     }
 }

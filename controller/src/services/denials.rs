@@ -9,7 +9,7 @@ use metadata::access::{CLUSTER_NAME, Operation, ResourceType};
 use observe::{Denial, DenialLog};
 
 /// Notes every denial in what came of a command.
-pub(super) fn note(denials: &DenialLog, requester: &Requester, result: &Result<Reply, Refusal>) {
+pub(super) fn record_denials(denials: &DenialLog, requester: &Requester, result: &Result<Reply, Refusal>) {
     let refusals = match result {
         Ok(reply) => refusals(reply),
         Err(refusal) => vec![refusal],

@@ -13,39 +13,39 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::desk::Desk;
+use super::desk::ServiceContext;
 use super::lineage;
-use crate::claims::Claims;
-use crate::pieces::pieces;
-use crate::quorum::Member;
+use crate::claims::CallerIdentity;
+use crate::pieces::snapshot_chunks;
+use crate::quorum::MemberStatus;
 
-const EVENTS_WAITING_MAX: usize = 16;
+const EVENT_QUEUE_CAPACITY: usize = 16;
 
 /// Serves committed metadata.
-pub struct Follow(pub Arc<Desk>);
+pub struct MetadataService(pub Arc<ServiceContext>);
 
-type Events = mpsc::Sender<Result<v1::FollowEvent, Status>>;
+type EventSender = mpsc::Sender<Result<v1::FollowEvent, Status>>;
 
 #[tonic::async_trait]
-impl v1::metadata_server::Metadata for Follow {
+impl v1::metadata_server::Metadata for MetadataService {
     type FollowStream = ReceiverStream<Result<v1::FollowEvent, Status>>;
 
     async fn follow(
         &self,
         request: Request<v1::FollowRequest>,
     ) -> Result<Response<Self::FollowStream>, Status> {
-        let (claims, request) = (Claims::of(&request), request.into_inner());
+        let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
         if let Some(broker) = request.broker {
             // The answer for which a broker tells its operator why it cannot follow.
-            let expected = claims.expect_broker(broker);
+            let expected = caller.verify_broker(broker);
             expected.map_err(Status::failed_precondition)?;
         }
-        let (events, outbound) = mpsc::channel(EVENTS_WAITING_MAX);
-        let desk = self.0.clone();
+        let (events, outbound) = mpsc::channel(EVENT_QUEUE_CAPACITY);
+        let context = self.0.clone();
         tokio::spawn(async move {
             let closed = events.clone();
             tokio::select! {
-                () = Follower { desk, events }.run(request) => {}
+                () = MetadataStream { context, events }.run(request) => {}
                 // A follower that has gone is not waited for.
                 () = closed.closed() => {}
             }
@@ -61,40 +61,52 @@ impl v1::metadata_server::Metadata for Follow {
     }
 }
 
-fn status(desk: &Desk) -> v1::StatusReply {
-    let standing = desk.quorum.standing();
-    let addressing = desk.quorum.addressing();
-    let end = desk.published.image().next_offset.0;
-    let (voters, learners): (Vec<_>, Vec<_>) =
-        desk.quorum.members().into_iter().partition(|member| member.votes);
+fn status(context: &ServiceContext) -> v1::StatusReply {
+    let status = context.quorum.status();
+    let peers = context.quorum.peers();
+    let end = context.published.image().next_offset.0;
+    let (voters, learners): (Vec<_>, Vec<_>) = context
+        .quorum
+        .member_statuses()
+        .into_iter()
+        .partition(|member| member.is_voter);
     let removed = learners.iter().filter(|learner| learner.is_removed);
     let removed = removed.map(|learner| v1::ControllerAddress {
         id: learner.id.0,
         address: learner.address.clone(),
     });
     let removed = removed.collect();
-    let awaited = learners.iter().filter(|learner| learner.is_to_vote);
-    let awaited = awaited.map(|learner| voting(desk, learner.clone())).collect();
-    let mut observers = desk.observers.lock().status(desk.clock.now());
-    observers.extend(learners.into_iter().filter_map(|learner| learning(desk, learner)));
+    let pending_voters = learners.iter().filter(|learner| learner.is_desired_voter);
+    let pending_voters = pending_voters
+        .map(|learner| voter_status(context, learner.clone()))
+        .collect();
+    let mut observers = context.observers.lock().status(context.clock.now());
+    observers.extend(
+        learners
+            .into_iter()
+            .filter_map(|learner| learner_status(context, learner)),
+    );
     v1::StatusReply {
-        cluster_id: addressing.cluster_id().unwrap_or_default(),
-        id: addressing.controller_id().0,
-        role: standing.role.as_str().to_owned(),
-        term: standing.term.0,
-        active: desk.inbox.active().is_some(),
-        leader: desk.active_address(),
+        cluster_id: peers.cluster_id().unwrap_or_default(),
+        id: peers.controller_id().0,
+        role: status.role.as_str().to_owned(),
+        term: status.term.0,
+        active: context.inbox.active().is_some(),
+        leader: context.active_address(),
         committed_end: end,
         applied_end: end,
-        voters: voters.into_iter().map(|voter| voting(desk, voter)).collect(),
-        learners: awaited,
+        voters: voters
+            .into_iter()
+            .map(|voter| voter_status(context, voter))
+            .collect(),
+        learners: pending_voters,
         observers,
-        others: addressing.others(),
+        others: peers.others(),
         removed,
         features: millrace_proto::convert::supported_features(),
-        quarantine: desk.quarantine.lock().clone(),
-        doubted: desk.doubted.lock().iter().map(|id| id.0).collect(),
-        certificate_end_ms: (desk.held.iter())
+        quarantine: context.quarantine.lock().clone(),
+        doubted: context.suspected_brokers.lock().iter().map(|id| id.0).collect(),
+        certificate_end_ms: (context.tls_configs.iter())
             .flat_map(|tls| tls.certificates())
             .map(|certificate| certificate.not_after)
             .min(),
@@ -106,19 +118,19 @@ fn millis(ago: Duration) -> i64 {
 }
 
 /// The offset that a member's position adds up to.
-fn log_end(desk: &Desk, member: &Member) -> Option<i64> {
-    let end = desk.published.end_at(member.progress.matched?)?;
+fn log_end(context: &ServiceContext, member: &MemberStatus) -> Option<i64> {
+    let end = context.published.offset_at(member.progress.matched?)?;
     Some(end.0)
 }
 
-fn voting(desk: &Desk, voter: Member) -> v1::VoterStatus {
+fn voter_status(context: &ServiceContext, voter: MemberStatus) -> v1::VoterStatus {
     v1::VoterStatus {
         id: voter.id.0,
-        log_end: log_end(desk, &voter),
-        last_fetch_ms: voter.progress.answered_ago.map(millis),
+        log_end: log_end(context, &voter),
+        last_fetch_ms: voter.progress.last_response_ago.map(millis),
         last_caught_up_ms: voter.progress.caught_up_ago.map(millis),
         features: millrace_proto::convert::feature_ranges(
-            desk.quorum.release_of(voter.id).unwrap_or_default(),
+            context.quorum.supported_features_of(voter.id).unwrap_or_default(),
         ),
         address: voter.address,
         directory: voter.directory,
@@ -126,37 +138,37 @@ fn voting(desk: &Desk, voter: Member) -> v1::VoterStatus {
 }
 
 /// A controller without a vote; one that never answered was not heard.
-fn learning(desk: &Desk, learner: Member) -> Option<v1::ObserverStatus> {
+fn learner_status(context: &ServiceContext, learner: MemberStatus) -> Option<v1::ObserverStatus> {
     Some(v1::ObserverStatus {
         id: learner.id.0,
-        log_end: log_end(desk, &learner).unwrap_or(0),
-        last_fetch_ms: learner.progress.answered_ago.map(millis)?,
+        log_end: log_end(context, &learner).unwrap_or(0),
+        last_fetch_ms: learner.progress.last_response_ago.map(millis)?,
         last_caught_up_ms: learner.progress.caught_up_ago.map(millis),
         directory: learner.directory,
     })
 }
 
-struct Follower {
-    desk: Arc<Desk>,
-    events: Events,
+struct MetadataStream {
+    context: Arc<ServiceContext>,
+    events: EventSender,
 }
 
 /// The other side has gone.
-struct Gone;
+struct Disconnected;
 
-impl Follower {
+impl MetadataStream {
     async fn run(self, request: v1::FollowRequest) {
-        let cluster_id = self.desk.quorum.addressing().known_cluster_id().await;
+        let cluster_id = self.context.quorum.peers().wait_for_cluster_id().await;
         if !request.cluster_id.is_empty() && request.cluster_id != cluster_id {
-            let why = format!("this is cluster {cluster_id}, not {}", request.cluster_id);
+            let reason = format!("this is cluster {cluster_id}, not {}", request.cluster_id);
             // Gone or told: both end here.
-            let _ = self.events.send(Err(Status::failed_precondition(why))).await;
+            let _ = self.events.send(Err(Status::failed_precondition(reason))).await;
             return;
         }
         if let (Some(followed), Some(broker)) = (&request.followed, request.broker)
-            && let Some(why) = lineage::refusal(&self.desk, broker, followed).await
+            && let Some(reason) = lineage::check_lineage(&self.context, broker, followed).await
         {
-            let _ = self.events.send(Err(Status::failed_precondition(why))).await;
+            let _ = self.events.send(Err(Status::failed_precondition(reason))).await;
             return;
         }
         let mut position = SnapshotHeader {
@@ -166,48 +178,50 @@ impl Follower {
         if request.history {
             position = self.send_history().await.unwrap_or(position);
         }
-        let observed = request.broker.map(|broker| Observed::new(&self.desk, broker));
+        let observer = request
+            .broker
+            .map(|broker| ObserverGuard::new(&self.context, broker));
         // The stream ends when the other side goes; that is its normal end.
-        let _ = self.stream(cluster_id, position, observed.as_ref()).await;
+        let _ = self.stream(cluster_id, position, observer.as_ref()).await;
     }
 
     async fn stream(
         &self,
         cluster_id: String,
         position: SnapshotHeader,
-        observed: Option<&Observed>,
-    ) -> Result<(), Gone> {
+        observer: Option<&ObserverGuard>,
+    ) -> Result<(), Disconnected> {
         // Nothing is told of a cluster that is not founded yet.
-        let founding = self.desk.quorum.addressing().known_founding().await;
-        let mut news = self.desk.published.news();
-        let mut ticks = tokio::time::interval(self.desk.progress_interval);
-        let mut follower = self.desk.published.subscribe(position);
+        let founding_id = self.context.quorum.peers().wait_for_founding_id().await;
+        let mut updates = self.context.published.updates();
+        let mut ticks = tokio::time::interval(self.context.progress_interval);
+        let mut subscription = self.context.published.subscribe(position);
         self.send(Event::Hello(v1::Hello {
             cluster_id,
-            lineage_differs: follower.lineage_differs(),
-            founding: Some(founding),
+            lineage_differs: subscription.lineage_differs(),
+            founding: Some(founding_id),
         }))
         .await?;
         loop {
-            news.borrow_and_update();
-            match self.desk.published.next(&mut follower) {
+            updates.borrow_and_update();
+            match self.context.published.next_item(&mut subscription) {
                 FeedItem::Batches(batches) => {
                     for batch in batches {
                         self.send(Event::Batch(batch)).await?;
                     }
-                    note(observed, follower.position());
+                    record_sent(observer, subscription.position());
                 }
                 FeedItem::Snapshot(image) => self.send_snapshot(&image).await?,
                 FeedItem::Resubscribe => {
-                    let why = Status::aborted("the lineage differs: follow again");
-                    return self.events.send(Err(why)).await.map_err(|_| Gone);
+                    let reason = Status::aborted("the lineage differs: follow again");
+                    return self.events.send(Err(reason)).await.map_err(|_| Disconnected);
                 }
                 FeedItem::Nothing => tokio::select! {
                     // The sender lives as long as the desk.
-                    _ = news.changed() => {}
+                    _ = updates.changed() => {}
                     _ = ticks.tick() => {
-                        self.send(Event::Progress(self.progress(follower.position()))).await?;
-                        note(observed, follower.position());
+                        self.send(Event::Progress(self.progress(subscription.position()))).await?;
+                        record_sent(observer, subscription.position());
                     }
                 },
             }
@@ -217,27 +231,27 @@ impl Follower {
     fn progress(&self, position: SnapshotHeader) -> v1::Progress {
         v1::Progress {
             committed_end: position.next_offset.0,
-            term: self.desk.quorum.standing().term.0,
-            active: self.desk.active_address(),
-            voters: self.desk.quorum.addressing().voters(),
+            term: self.context.quorum.status().term.0,
+            active: self.context.active_address(),
+            voters: self.context.quorum.peers().voters(),
         }
     }
 
-    async fn send(&self, event: Event) -> Result<(), Gone> {
+    async fn send(&self, event: Event) -> Result<(), Disconnected> {
         let event = v1::FollowEvent { event: Some(event) };
-        self.events.send(Ok(event)).await.map_err(|_| Gone)
+        self.events.send(Ok(event)).await.map_err(|_| Disconnected)
     }
 
-    async fn send_snapshot(&self, image: &Image) -> Result<(), Gone> {
-        for piece in pieces(image) {
-            self.send(Event::Snapshot(piece)).await?;
+    async fn send_snapshot(&self, image: &Image) -> Result<(), Disconnected> {
+        for chunk in snapshot_chunks(image) {
+            self.send(Event::Snapshot(chunk)).await?;
         }
         Ok(())
     }
 
     /// Sends all that is kept of the past, and says where that ends.
     async fn send_history(&self) -> Option<SnapshotHeader> {
-        let (files, end) = self.desk.history.read().await?;
+        let (files, end) = self.context.history.read().await?;
         let events = self.events.clone();
         let sending = tokio::task::spawn_blocking(move || {
             let mut kept = files
@@ -255,36 +269,42 @@ impl Follower {
 }
 
 /// Lists a broker among the observers, and knows how many of its streams are open: it may have two for a moment.
-struct Observed {
-    desk: Arc<Desk>,
+struct ObserverGuard {
+    context: Arc<ServiceContext>,
     broker: i32,
 }
 
-impl Observed {
-    fn new(desk: &Arc<Desk>, broker: i32) -> Self {
-        desk.observers.lock().joined(broker, desk.clock.now());
+impl ObserverGuard {
+    fn new(context: &Arc<ServiceContext>, broker: i32) -> Self {
+        context
+            .observers
+            .lock()
+            .stream_opened(broker, context.clock.now());
         Self {
-            desk: desk.clone(),
+            context: context.clone(),
             broker,
         }
     }
 }
 
-impl Drop for Observed {
+impl Drop for ObserverGuard {
     fn drop(&mut self) {
-        self.desk.observers.lock().left(self.broker);
+        self.context.observers.lock().stream_closed(self.broker);
     }
 }
 
 /// Notes what an observer was sent.
-fn note(observed: Option<&Observed>, position: SnapshotHeader) {
-    let Some(observed) = observed else {
+fn record_sent(observer: Option<&ObserverGuard>, position: SnapshotHeader) {
+    let Some(observer) = observer else {
         return;
     };
-    let desk = &observed.desk;
-    let (end, now) = (desk.published.image().next_offset.0, desk.clock.now());
+    let context = &observer.context;
+    let (end, now) = (context.published.image().next_offset.0, context.clock.now());
     let sent_end = position.next_offset.0;
-    desk.observers.lock().sent(observed.broker, sent_end, end, now);
+    context
+        .observers
+        .lock()
+        .record_sent(observer.broker, sent_end, end, now);
 }
 
 #[cfg(test)]
@@ -292,11 +312,11 @@ mod tests {
     use tokio::sync::watch;
 
     use super::*;
-    use crate::services::testing::desk;
-    use crate::space::Space;
+    use crate::services::testing::test_context;
+    use crate::space::DiskSpace;
 
-    const PATIENCE: Duration = Duration::from_secs(60);
-    const LOOKS: u32 = 20_000;
+    const TEST_TIMEOUT: Duration = Duration::from_secs(60);
+    const ITERATIONS: u32 = 20_000;
 
     /// A status that looked twice at who is active waited for the driver, which waited for the first look to end: both
     /// threads of the controller stood still for good.
@@ -304,13 +324,13 @@ mod tests {
     async fn the_status_is_told_while_a_lead_comes_and_goes() {
         let dir = tempfile::tempdir().unwrap();
         let (leading, active) = watch::channel(None);
-        let (_, space) = watch::channel(Space::Enough);
-        let desk = desk(dir.path(), active, space).await;
-        let (telling, told) = std::sync::mpsc::channel();
+        let (_, space) = watch::channel(DiskSpace::Enough);
+        let context = test_context(dir.path(), active, space).await;
+        let (sender, encoded) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
-            let looked = (0..LOOKS).filter(|_| status(&desk).id == 1).count();
+            let looked = (0..ITERATIONS).filter(|_| status(&context).id == 1).count();
             // Nobody listens any more once this took too long.
-            let _ = telling.send(looked);
+            let _ = sender.send(looked);
         });
 
         std::thread::spawn(move || {
@@ -320,8 +340,8 @@ mod tests {
                 leading.send_replace(Some(Term(term)).filter(|_| term % 2 == 0));
             }
         });
-        let looked = tokio::task::spawn_blocking(move || told.recv_timeout(PATIENCE)).await;
+        let looked = tokio::task::spawn_blocking(move || encoded.recv_timeout(TEST_TIMEOUT)).await;
 
-        assert_eq!(looked.unwrap(), Ok(LOOKS as usize));
+        assert_eq!(looked.unwrap(), Ok(ITERATIONS as usize));
     }
 }

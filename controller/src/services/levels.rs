@@ -3,11 +3,14 @@
 use controller_core::command::{Command, FeatureUpdate, UpdateFeatures, UpgradeType};
 use millrace_proto::v1;
 
-use super::admin::Admin;
-use super::caller::on_behalf_of;
+use super::admin::AdminService;
+use super::caller::client_origin;
 
-impl Admin {
-    pub(super) async fn finalise(&self, request: v1::UpdateFeaturesRequest) -> v1::UpdateFeaturesReply {
+impl AdminService {
+    pub(super) async fn handle_update_features(
+        &self,
+        request: v1::UpdateFeaturesRequest,
+    ) -> v1::UpdateFeaturesReply {
         let update = |one: v1::FeatureUpdate| FeatureUpdate {
             name: one.name,
             level: one.level.try_into().unwrap_or(-1),
@@ -21,12 +24,12 @@ impl Admin {
         let command = Command::UpdateFeatures(UpdateFeatures {
             updates: request.updates.into_iter().map(update).collect(),
             validate_only: request.validate_only,
-            controllers: self.0.quorum.releases().await,
+            controllers: self.0.quorum.supported_features().await,
         });
-        let answer = self.ask(command, on_behalf_of(request.caller)).await;
+        let result = self.execute(command, client_origin(request.caller)).await;
         v1::UpdateFeaturesReply {
-            refusal: answer.result.err().map(|refusal| self.0.refusal(&refusal)),
-            visible_at: answer.visible_at.0,
+            refusal: result.result.err().map(|refusal| self.0.encode_refusal(&refusal)),
+            visible_at: result.visible_at.0,
         }
     }
 }

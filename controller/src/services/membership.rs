@@ -6,12 +6,12 @@ use controller_core::voters::wishes::{VoterChange, VoterRequest};
 use ids::{BrokerId, ControllerId};
 use millrace_proto::v1;
 
-use super::admin::{Admin, out_of_place};
-use super::caller::on_behalf_of;
+use super::admin::{AdminService, unexpected_reply};
+use super::caller::client_origin;
 
-impl Admin {
-    pub(super) async fn move_replicas(&self, request: v1::ReassignRequest) -> v1::ReassignReply {
-        let wish = |one: v1::Reassignment| Reassignment {
+impl AdminService {
+    pub(super) async fn handle_reassign(&self, request: v1::ReassignRequest) -> v1::ReassignReply {
+        let change = |one: v1::Reassignment| Reassignment {
             topic: one.topic,
             partition: one.partition,
             target: one
@@ -19,40 +19,40 @@ impl Admin {
                 .map(|target| target.brokers.into_iter().map(BrokerId).collect()),
         };
         let command = Command::AlterPartitionReassignments(AlterPartitionReassignments {
-            partitions: request.partitions.into_iter().map(wish).collect(),
+            partitions: request.partitions.into_iter().map(change).collect(),
             keep_replication_factor: request.keep_replication_factor,
             timeout_ms: request.timeout_ms,
         });
-        let answer = self.ask(command, on_behalf_of(request.caller)).await;
+        let response = self.execute(command, client_origin(request.caller)).await;
         let mut reply = v1::ReassignReply {
-            visible_at: answer.visible_at.0,
+            visible_at: response.visible_at.0,
             ..Default::default()
         };
         let result = |refused: Option<Refusal>| v1::ReassignmentResult {
-            refused: refused.map(|refusal| self.0.refusal(&refusal)),
+            refused: refused.map(|refusal| self.0.encode_refusal(&refusal)),
         };
-        match answer.result {
+        match response.result {
             Ok(Reply::Reassigned(refusals)) => reply.partitions = refusals.into_iter().map(result).collect(),
-            Ok(other) => reply.refusal = self.refused(&out_of_place(&other)),
-            Err(refusal) => reply.refusal = self.refused(&refusal),
+            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
+            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
         }
         reply
     }
 
-    pub(super) async fn forget_broker(
+    pub(super) async fn handle_unregister_broker(
         &self,
         request: v1::UnregisterBrokerRequest,
     ) -> v1::UnregisterBrokerReply {
         let command = Command::UnregisterBroker(BrokerId(request.broker));
-        let answer = self.ask(command, on_behalf_of(request.caller)).await;
+        let result = self.execute(command, client_origin(request.caller)).await;
         v1::UnregisterBrokerReply {
-            refusal: answer.result.err().map(|refusal| self.0.refusal(&refusal)),
-            visible_at: answer.visible_at.0,
+            refusal: result.result.err().map(|refusal| self.0.encode_refusal(&refusal)),
+            visible_at: result.visible_at.0,
         }
     }
 
-    pub(super) async fn change_seat(&self, request: v1::ChangeVoterRequest) -> v1::ChangeVoterReply {
-        let wish = VoterRequest {
+    pub(super) async fn handle_change_voter(&self, request: v1::ChangeVoterRequest) -> v1::ChangeVoterReply {
+        let voter_request = VoterRequest {
             change: match request.change() {
                 v1::VoterChange::Add => VoterChange::Add,
                 v1::VoterChange::Remove => VoterChange::Remove,
@@ -61,14 +61,18 @@ impl Admin {
             controller: ControllerId(request.controller),
             directory: request.directory,
         };
-        let done = self.0.quorum.change_voter(&wish, request.validate_only).await;
+        let done = self
+            .0
+            .quorum
+            .change_voter(&voter_request, request.validate_only)
+            .await;
         if !request.validate_only && done != Err(Refusal::NotActive) {
             let refused = done.as_ref().err().map(ToString::to_string);
-            tracing::info!(change = ?wish.change, controller = request.controller, by = request.principal, refused,
+            tracing::info!(change = ?voter_request.change, controller = request.controller, by = request.principal, refused,
                 "a change of the voters was asked for");
         }
         v1::ChangeVoterReply {
-            refusal: done.err().map(|refusal| self.0.refusal(&refusal)),
+            refusal: done.err().map(|refusal| self.0.encode_refusal(&refusal)),
         }
     }
 }

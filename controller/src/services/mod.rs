@@ -27,8 +27,8 @@ use millrace_proto::v1::admin_server::AdminServer;
 use millrace_proto::v1::metadata_server::MetadataServer;
 use millrace_proto::v1::session_server::SessionServer;
 
-pub use callers::{Entrance, callers};
-pub use desk::Desk;
+pub use callers::{ControllerAcceptor, accept_connections};
+pub use desk::ServiceContext;
 pub use observers::Observers;
 
 /// Largest message taken or sent: a batch is at most 4 MiB.
@@ -38,20 +38,20 @@ const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 const REPLY_BYTES_MAX: usize = 32 * MESSAGE_BYTES_MAX;
 
 /// The server of [`v1::metadata_server::Metadata`].
-pub fn metadata(desk: Arc<Desk>) -> MetadataServer<impl v1::metadata_server::Metadata> {
-    MetadataServer::new(follow::Follow(desk))
+pub fn metadata(context: Arc<ServiceContext>) -> MetadataServer<impl v1::metadata_server::Metadata> {
+    MetadataServer::new(follow::MetadataService(context))
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX)
 }
 
 /// The server of [`v1::session_server::Session`].
-pub fn session(desk: Arc<Desk>) -> SessionServer<impl v1::session_server::Session> {
-    SessionServer::new(session::Sessions(desk)).max_decoding_message_size(MESSAGE_BYTES_MAX)
+pub fn session(context: Arc<ServiceContext>) -> SessionServer<impl v1::session_server::Session> {
+    SessionServer::new(session::SessionService(context)).max_decoding_message_size(MESSAGE_BYTES_MAX)
 }
 
 /// The server of [`v1::admin_server::Admin`].
-pub fn admin(desk: Arc<Desk>) -> AdminServer<impl v1::admin_server::Admin> {
-    AdminServer::new(admin::Admin(desk))
+pub fn admin(context: Arc<ServiceContext>) -> AdminServer<impl v1::admin_server::Admin> {
+    AdminServer::new(admin::AdminService(context))
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(REPLY_BYTES_MAX)
 }

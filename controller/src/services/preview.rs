@@ -4,30 +4,36 @@ use controller_core::command::{Candidate, Command, Reply};
 use controller_core::refusal::PartitionName;
 use millrace_proto::v1;
 
-use super::admin::{Admin, out_of_place};
-use super::caller::on_behalf_of;
+use super::admin::{AdminService, unexpected_reply};
+use super::caller::client_origin;
 
-impl Admin {
-    pub(super) async fn preview(&self, request: v1::NamedPartition) -> v1::PreviewElectionReply {
+impl AdminService {
+    pub(super) async fn handle_preview_election(
+        &self,
+        request: v1::NamedPartition,
+    ) -> v1::PreviewElectionReply {
         let command = Command::PreviewElection(PartitionName(request.topic, request.partition));
         let candidate = |it: &Candidate| v1::Candidate {
             broker: it.broker.0,
             can_lead: it.can_lead,
             has_everything: it.is_in_isr_or_elr,
-            last_epoch: it.log_end.and_then(|reach| reach.last_epoch).map(|epoch| epoch.0),
-            log_end: it.log_end.map(|reach| reach.end_offset),
+            last_epoch: it
+                .log_end
+                .and_then(|log_end| log_end.last_epoch)
+                .map(|epoch| epoch.0),
+            log_end: it.log_end.map(|log_end| log_end.end_offset),
             committed_end: it.high_watermark,
         };
         let mut reply = v1::PreviewElectionReply::default();
-        match self.ask(command, on_behalf_of(None)).await.result {
-            Ok(Reply::ElectionPreviewed(survey)) => {
-                reply.replicas = survey.replicas.iter().map(candidate).collect();
-                reply.chosen = survey.chosen.map(|id| id.0);
-                reply.given_up = survey.records_lost();
-                reply.verdict = survey.to_string();
+        match self.execute(command, client_origin(None)).await.result {
+            Ok(Reply::ElectionPreviewed(election)) => {
+                reply.replicas = election.replicas.iter().map(candidate).collect();
+                reply.chosen = election.chosen.map(|id| id.0);
+                reply.given_up = election.records_lost();
+                reply.verdict = election.to_string();
             }
-            Ok(other) => reply.refusal = self.refused(&out_of_place(&other)),
-            Err(refusal) => reply.refusal = self.refused(&refusal),
+            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
+            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
         }
         reply
     }

@@ -5,18 +5,15 @@ use millrace_proto::convert::MalformedField;
 use millrace_proto::v1;
 use millrace_proto::v1::RefusalKind as Kind;
 
-use super::desk::Desk;
+use super::desk::ServiceContext;
 
-impl Desk {
+impl ServiceContext {
     /// The message for a refusal; one that sends the caller elsewhere says where.
-    pub(super) fn refusal(&self, refusal: &Refusal) -> v1::Refusal {
-        let kind = kind(refusal);
+    pub(super) fn encode_refusal(&self, refusal: &Refusal) -> v1::Refusal {
+        let kind = refusal_kind(refusal);
         let message = match kind {
             // Whoever reads this at a client has to know which node is to be looked at.
-            Kind::Unavailable => format!(
-                "controller {}: {refusal}",
-                self.quorum.addressing().controller_id().0
-            ),
+            Kind::Unavailable => format!("controller {}: {refusal}", self.quorum.peers().controller_id().0),
             _ => refusal.to_string(),
         };
         v1::Refusal {
@@ -29,11 +26,11 @@ impl Desk {
 
 /// The message for a request that does not say what it must.
 pub(super) fn malformed(kind: Kind, problem: &MalformedField) -> v1::Refusal {
-    refused(kind, problem.to_string())
+    new_refusal(kind, problem.to_string())
 }
 
 /// The message for what is refused before anybody decides.
-pub(super) fn refused(kind: Kind, message: String) -> v1::Refusal {
+pub(super) fn new_refusal(kind: Kind, message: String) -> v1::Refusal {
     v1::Refusal {
         kind: kind.into(),
         message,
@@ -41,7 +38,7 @@ pub(super) fn refused(kind: Kind, message: String) -> v1::Refusal {
     }
 }
 
-fn kind(refusal: &Refusal) -> Kind {
+fn refusal_kind(refusal: &Refusal) -> Kind {
     match refusal {
         Refusal::NotActive => Kind::NotActive,
         Refusal::InconsistentClusterId { .. } => Kind::InconsistentClusterId,

@@ -68,18 +68,18 @@ pub fn directories(message: &v1::AssignDirectoriesRequest) -> Result<AssignDirec
 
 pub fn more_partitions(message: v1::MorePartitions) -> NewPartitions {
     let brokers = |replicas: v1::Replicas| replicas.brokers.into_iter().map(BrokerId).collect();
-    let by_hand = message.assignments;
+    let manual = message.assignments;
     NewPartitions {
         name: message.name,
         count: message.count,
-        assignments: by_hand.map(|by_hand| by_hand.partitions.into_iter().map(brokers).collect()),
+        assignments: manual.map(|manual| manual.partitions.into_iter().map(brokers).collect()),
     }
 }
 
 pub fn config_alteration(message: v1::ConfigAlteration) -> Result<ConfigAlteration, MalformedField> {
     use v1::config_alteration::Wish;
     let resource = message.resource.unwrap_or_default();
-    let wish = match message.wish {
+    let change = match message.wish {
         Some(Wish::Replace(pairs)) => {
             let value = |entry: v1::ConfigEntry| {
                 let value = entry
@@ -97,7 +97,7 @@ pub fn config_alteration(message: v1::ConfigAlteration) -> Result<ConfigAlterati
     };
     Ok(ConfigAlteration {
         resource: ConfigResource::try_from(resource)?,
-        change: wish,
+        change,
     })
 }
 

@@ -21,129 +21,129 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::caller::broker_itself;
-use super::desk::Desk;
+use super::caller::broker_origin;
+use super::desk::ServiceContext;
 use super::lineage;
-use super::refusal::{malformed, refused};
-use crate::claims::Claims;
+use super::refusal::{malformed, new_refusal};
+use crate::claims::CallerIdentity;
 
 /// Answers that may wait for a broker that reads slowly.
-const ANSWERS_WAITING_MAX: usize = 16;
+const RESPONSE_QUEUE_CAPACITY: usize = 16;
 
 /// Takes sessions.
-pub struct Sessions(pub Arc<Desk>);
+pub struct SessionService(pub Arc<ServiceContext>);
 
-type Answers = FuturesOrdered<BoxFuture<'static, Says>>;
+type PendingResponses = FuturesOrdered<BoxFuture<'static, Says>>;
 
 #[tonic::async_trait]
-impl v1::session_server::Session for Sessions {
+impl v1::session_server::Session for SessionService {
     type OpenStream = ReceiverStream<Result<v1::ControllerSays, Status>>;
 
     async fn open(
         &self,
         request: Request<Streaming<v1::BrokerSays>>,
     ) -> Result<Response<Self::OpenStream>, Status> {
-        let (says, outbound) = mpsc::channel(ANSWERS_WAITING_MAX);
-        let session = Session {
-            claims: Claims::of(&request),
-            stream: self.0.inbox.new_stream(),
-            desk: self.0.clone(),
-            says,
+        let (response, outbound) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
+        let session = SessionStream {
+            claims: CallerIdentity::from_request(&request),
+            stream: self.0.inbox.next_stream_id(),
+            context: self.0.clone(),
+            responses: response,
         };
         tokio::spawn(session.run(request.into_inner()));
         Ok(Response::new(ReceiverStream::new(outbound)))
     }
 }
 
-struct Session {
-    claims: Claims,
-    desk: Arc<Desk>,
+struct SessionStream {
+    claims: CallerIdentity,
+    context: Arc<ServiceContext>,
     stream: StreamId,
-    says: mpsc::Sender<Result<v1::ControllerSays, Status>>,
+    responses: mpsc::Sender<Result<v1::ControllerSays, Status>>,
 }
 
-impl Session {
+impl SessionStream {
     async fn run(self, mut messages: Streaming<v1::BrokerSays>) {
-        let mut active = self.desk.inbox.watch_active();
-        let served_in = *active.borrow_and_update();
-        let mut answers = Answers::new();
+        let mut active = self.context.inbox.watch_active();
+        let active_term = *active.borrow_and_update();
+        let mut responses = PendingResponses::new();
         let end = loop {
             tokio::select! {
-                said = messages.message() => match said {
+                message = messages.message() => match message {
                     Ok(Some(v1::BrokerSays { says: Some(Said::Goodbye(_)) })) => break StreamEnd::Goodbye,
-                    Ok(Some(v1::BrokerSays { says: Some(said) })) => answers.push_back(self.take(said).await),
+                    Ok(Some(v1::BrokerSays { says: Some(message) })) => responses.push_back(self.submit(message).await),
                     Ok(Some(v1::BrokerSays { says: None })) => {}
                     Ok(None) | Err(_) => break StreamEnd::Broken,
                 },
-                Some(answer) = answers.next() => {
-                    if !self.say(answer).await {
+                Some(result) = responses.next() => {
+                    if !self.send(result).await {
                         break StreamEnd::Broken;
                     }
                 }
                 changed = active.changed() => {
                     let now = *active.borrow_and_update();
-                    if changed.is_err() || (served_in.is_some() && now != served_in) {
-                        let active = self.desk.active_address();
-                        self.say(Says::Moved(v1::Moved { active })).await;
+                    if changed.is_err() || (active_term.is_some() && now != active_term) {
+                        let active = self.context.active_address();
+                        self.send(Says::Moved(v1::Moved { active })).await;
                         break StreamEnd::ClosedLocally;
                     }
                 }
             }
         };
-        self.desk.inbox.stream_closed(self.stream, end).await;
+        self.context.inbox.stream_closed(self.stream, end).await;
         if end == StreamEnd::Goodbye {
             // What was asked before the farewell is still answered.
-            while let Some(answer) = answers.next().await {
-                if !self.say(answer).await {
+            while let Some(result) = responses.next().await {
+                if !self.send(result).await {
                     return;
                 }
             }
         }
     }
 
-    async fn say(&self, says: Says) -> bool {
-        self.says
-            .send(Ok(v1::ControllerSays { says: Some(says) }))
+    async fn send(&self, response: Says) -> bool {
+        self.responses
+            .send(Ok(v1::ControllerSays { says: Some(response) }))
             .await
             .is_ok()
     }
 
     /// A heartbeat also tells how far its broker follows. What it says is only shown.
-    fn observed(&self, message: &v1::Heartbeat) {
-        let desk = &self.desk;
-        let image = desk.published.image();
+    fn record_observer(&self, message: &v1::Heartbeat) {
+        let context = &self.context;
+        let image = context.published.image();
         let is_known = image.brokers.contains_key(&BrokerId(message.broker));
         if is_known && 0 <= message.applied_end {
-            let (end, now) = (image.next_offset.0, desk.clock.now());
-            let mut observers = desk.observers.lock();
-            observers.applied(message.broker, message.applied_end, end, now);
+            let (end, now) = (image.next_offset.0, context.clock.now());
+            let mut observers = context.observers.lock();
+            observers.record_applied(message.broker, message.applied_end, end, now);
         }
     }
 
     /// Hands a message to the driver and returns its answer to come.
-    async fn take(&self, said: Said) -> BoxFuture<'static, Says> {
-        let arrived = self.desk.inbox.moment();
-        let claimed = match &said {
-            Said::Register(message) => self.claims.expect_broker(message.broker),
-            Said::Heartbeat(message) => self.claims.expect_broker(message.broker),
+    async fn submit(&self, request: Said) -> BoxFuture<'static, Says> {
+        let arrived = self.context.inbox.now();
+        let claimed = match &request {
+            Said::Register(message) => self.claims.verify_broker(message.broker),
+            Said::Heartbeat(message) => self.claims.verify_broker(message.broker),
             Said::Goodbye(_) => Ok(()),
         };
         if let Err(message) = claimed {
-            let refused = refused(RefusalKind::InvalidRegistration, message);
+            let refused = new_refusal(RefusalKind::InvalidRegistration, message);
             return Box::pin(async move { Says::Refused(refused) });
         }
-        if let Said::Register(message) = &said
+        if let Said::Register(message) = &request
             && let Some(followed) = &message.followed
-            && self.desk.inbox.active().is_some()
-            && let Some(message) = lineage::refusal(&self.desk, message.broker, followed).await
+            && self.context.inbox.active().is_some()
+            && let Some(message) = lineage::check_lineage(&self.context, message.broker, followed).await
         {
-            let refused = refused(RefusalKind::Unavailable, message);
+            let refused = new_refusal(RefusalKind::Unavailable, message);
             return Box::pin(async move { Says::Refused(refused) });
         }
-        let (broker, command) = match said {
+        let (broker, command) = match request {
             Said::Register(message) => (message.broker, registration(message)),
             Said::Heartbeat(message) => {
-                self.observed(&message);
+                self.record_observer(&message);
                 (message.broker, heartbeat(message))
             }
             Said::Goodbye(_) => unreachable!("a farewell ends the stream before this"),
@@ -155,23 +155,23 @@ impl Session {
                 return Box::pin(async move { Says::Refused(refused) });
             }
         };
-        let inbox = &self.desk.inbox;
+        let inbox = &self.context.inbox;
         let pending = inbox
-            .hand_in(command, broker_itself(broker), Some(self.stream), arrived)
+            .submit(command, broker_origin(broker), Some(self.stream), arrived)
             .await;
-        let desk = self.desk.clone();
+        let context = self.context.clone();
         Box::pin(async move {
-            match pending.answer().await.result {
+            match pending.wait().await.result {
                 Ok(Reply::Registered { epoch }) => Says::Registered(v1::Registered { epoch: epoch.0 }),
-                Ok(Reply::Heartbeat(standing)) => Says::Heartbeat(v1::HeartbeatReply {
-                    is_caught_up: standing.is_caught_up,
-                    is_fenced: standing.is_fenced,
-                    should_shut_down: standing.should_shut_down,
+                Ok(Reply::Heartbeat(status)) => Says::Heartbeat(v1::HeartbeatReply {
+                    is_caught_up: status.is_caught_up,
+                    is_fenced: status.is_fenced,
+                    should_shut_down: status.should_shut_down,
                 }),
-                Ok(other) => Says::Refused(desk.refusal(&Refusal::DecisionFailed(format!(
+                Ok(other) => Says::Refused(context.encode_refusal(&Refusal::DecisionFailed(format!(
                     "a reply that does not belong to a session: {other:?}"
                 )))),
-                Err(refusal) => Says::Refused(desk.refusal(&refusal)),
+                Err(refusal) => Says::Refused(context.encode_refusal(&refusal)),
             }
         })
     }

@@ -23,7 +23,7 @@ thread_local! {
 }
 
 /// From now on whatever this thread asks the operating system for is decided by the seed.
-pub fn decide_by(seed: u64) {
+pub fn set_seed(seed: u64) {
     SEED.set(seed);
 }
 

@@ -4,15 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use controller::inbox::{Asking, Inbox, Pending};
+use controller::inbox::{CommandOrigin, CommandQueue, PendingResult};
 use controller_core::command::{Command, RegisterBroker, Reply};
 use host::{Entropy, SeededEntropy};
 use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, Uuid};
 use metadata::feature;
 use metadata::record::{Endpoint, SecurityProtocol};
 
-use crate::history::{At, Fact};
-use crate::process::pass;
+use crate::history::{NodeIndex, Observation};
+use crate::process::sleep;
 use crate::site::World;
 use crate::streams;
 
@@ -22,11 +22,11 @@ const BURST_MAX: u64 = 8;
 const PAUSE_MAX_MS: u64 = 60;
 
 /// Asks for as long as the process lives, whenever it is active.
-pub async fn run(world: Arc<World>, at: At, life: u32, inbox: Inbox) {
-    let chance = SeededEntropy::new(streams::of(
+pub async fn run(world: Arc<World>, node: NodeIndex, incarnation: u32, inbox: CommandQueue) {
+    let rng = SeededEntropy::new(streams::seed_for(
         world.seed,
         streams::LOAD,
-        (at as u64) << 32 | u64::from(life),
+        (node as u64) << 32 | u64::from(incarnation),
     ));
     let mut active = inbox.watch_active();
     loop {
@@ -34,24 +34,26 @@ pub async fn run(world: Arc<World>, at: At, life: u32, inbox: Inbox) {
             return;
         };
         let term = term.map_or(0, |term| term.0);
-        if let Some(epoch) = register(&inbox, at).await {
+        if let Some(epoch) = register(&inbox, node).await {
             while active.borrow_and_update().is_some_and(|now| now.0 == term) {
-                burst(&world, at, term, epoch, &inbox, 1 + chance.below(BURST_MAX)).await;
-                pass(Duration::from_millis(chance.below(PAUSE_MAX_MS))).await;
+                burst(&world, node, term, epoch, &inbox, 1 + rng.below(BURST_MAX)).await;
+                sleep(Duration::from_millis(rng.below(PAUSE_MAX_MS))).await;
             }
         }
         // What was refused once may be refused again at the same moment.
-        pass(Duration::from_millis(5)).await;
+        sleep(Duration::from_millis(5)).await;
     }
 }
 
-async fn hand_in(inbox: &Inbox, command: Command) -> Pending {
-    let arrived = inbox.moment();
-    inbox.hand_in(command, Asking::default(), None, arrived).await
+async fn submit(inbox: &CommandQueue, command: Command) -> PendingResult {
+    let arrived = inbox.now();
+    inbox
+        .submit(command, CommandOrigin::default(), None, arrived)
+        .await
 }
 
-async fn register(inbox: &Inbox, at: At) -> Option<BrokerEpoch> {
-    let number = at as u128 + 1;
+async fn register(inbox: &CommandQueue, node: NodeIndex) -> Option<BrokerEpoch> {
+    let number = node as u128 + 1;
     let id = |low: u128| Uuid::from_random_bits((1 << 100) + low);
     let command = RegisterBroker {
         broker: BrokerId(i32::try_from(number).expect("few")),
@@ -69,9 +71,9 @@ async fn register(inbox: &Inbox, at: At) -> Option<BrokerEpoch> {
         previous_epoch: None,
         unserved_incarnations: Vec::new(),
     };
-    match hand_in(inbox, Command::RegisterBroker(command))
+    match submit(inbox, Command::RegisterBroker(command))
         .await
-        .answer()
+        .wait()
         .await
         .result
     {
@@ -80,19 +82,26 @@ async fn register(inbox: &Inbox, at: At) -> Option<BrokerEpoch> {
     }
 }
 
-async fn burst(world: &World, at: At, term: u64, epoch: BrokerEpoch, inbox: &Inbox, count: u64) {
-    let broker = BrokerId(i32::try_from(at + 1).expect("few"));
-    let mut asked = Vec::new();
+async fn burst(
+    world: &World,
+    node: NodeIndex,
+    term: u64,
+    epoch: BrokerEpoch,
+    inbox: &CommandQueue,
+    count: u64,
+) {
+    let broker = BrokerId(i32::try_from(node + 1).expect("few"));
+    let mut result = Vec::new();
     for _ in 0..count {
-        asked.push(hand_in(inbox, Command::AllocateProducerIds { broker, epoch }).await);
+        result.push(submit(inbox, Command::AllocateProducerIds { broker, epoch }).await);
     }
-    for pending in asked {
-        match pending.answer().await.result {
+    for pending in result {
+        match pending.wait().await.result {
             Ok(Reply::ProducerIds { first, .. }) => {
                 let first = first.0;
-                world.note(Fact::Acknowledged { at, term, first });
+                world.record(Observation::Acknowledged { node, term, first });
             }
-            _ => world.note(Fact::Refused { at }),
+            _ => world.record(Observation::Rejected { node }),
         }
     }
 }

@@ -8,8 +8,8 @@ use controller_core::voters::wishes::VoterChange;
 use host::{Entropy, SeededEntropy};
 use turmoil::Sim;
 
-use crate::history::{At, Fact};
-use crate::site::{Order, World, name};
+use crate::history::{NodeIndex, Observation};
+use crate::site::{NodeCommand, World, name};
 use crate::streams;
 
 /// The kinds, as `TURMOIL_ONLY` names them.
@@ -36,33 +36,33 @@ pub const KINDS: &[&str] = &[
 /// Undoes a fault.
 #[derive(Clone, Debug)]
 enum Undo {
-    Bounce(At),
-    Repair(Vec<(At, At)>),
-    Release(Vec<(At, At)>),
+    Bounce(NodeIndex),
+    Repair(Vec<(NodeIndex, NodeIndex)>),
+    Release(Vec<(NodeIndex, NodeIndex)>),
     Lossless,
-    Fast(At),
-    NewDisk(At),
+    Fast(NodeIndex),
+    NewDisk(NodeIndex),
 }
 
 /// The faults of one run.
-pub struct Faults<'a> {
+pub struct FaultInjector<'a> {
     world: &'a World,
-    chance: SeededEntropy,
+    rng: SeededEntropy,
     kinds: Vec<&'static str>,
     next: Duration,
-    open: Vec<(Duration, Undo)>,
-    down: Vec<At>,
+    active: Vec<(Duration, Undo)>,
+    down: Vec<NodeIndex>,
     /// Who has lost its disk last.
-    wiped: Option<At>,
+    wiped: Option<NodeIndex>,
     /// Who gets no vote by itself.
-    left_out: BTreeSet<At>,
-    next_wish: Duration,
+    excluded: BTreeSet<NodeIndex>,
+    next_voter_change: Duration,
 }
 
-impl<'a> Faults<'a> {
+impl<'a> FaultInjector<'a> {
     /// Faults of some kinds; an empty list is all of them.
-    pub fn new(world: &'a World, only: &[String]) -> Faults<'a> {
-        let chance = SeededEntropy::new(streams::of(world.seed, streams::FAULTS, 0));
+    pub fn new(world: &'a World, only: &[String]) -> FaultInjector<'a> {
+        let rng = SeededEntropy::new(streams::seed_for(world.seed, streams::FAULTS, 0));
         let mut kinds: Vec<_> = KINDS
             .iter()
             .copied()
@@ -70,188 +70,189 @@ impl<'a> Faults<'a> {
             .collect();
         // Most seeds leave some kinds out, so that what those hide shows in others.
         if only.is_empty() {
-            kinds.retain(|_| chance.below(5) != 0);
+            kinds.retain(|_| rng.below(5) != 0);
         }
-        Faults {
+        FaultInjector {
             world,
-            chance,
+            rng,
             kinds,
             next: Duration::from_millis(1_500),
-            open: Vec::new(),
+            active: Vec::new(),
             down: Vec::new(),
             wiped: None,
-            left_out: (world.shape.founders..world.shape.controllers)
+            excluded: (world.topology.initial_voters..world.topology.controllers)
                 .last()
                 .into_iter()
                 .collect(),
-            next_wish: Duration::ZERO,
+            next_voter_change: Duration::ZERO,
         }
     }
 
     /// Ends what is over, and begins what is due.
     pub fn step(&mut self, sim: &mut Sim<'_>) {
         let now = sim.elapsed();
-        let (over, open) = std::mem::take(&mut self.open)
+        let (over, open) = std::mem::take(&mut self.active)
             .into_iter()
             .partition(|(end, _)| *end <= now);
-        self.open = open;
+        self.active = open;
         for (_, undo) in over {
             self.undo(sim, &undo);
         }
         // Beside the other faults, so that they meet.
-        if self.next_wish <= now && self.kinds.contains(&"voters") {
-            self.next_wish = now + self.millis(1, 1_000);
-            self.wish();
+        if self.next_voter_change <= now && self.kinds.contains(&"voters") {
+            self.next_voter_change = now + self.millis(1, 1_000);
+            self.change_voter();
         }
         if self.next <= now {
             self.next = now + self.millis(100, 1_500);
             if let Some(kind) = self.pick(&self.kinds.clone()) {
-                self.begin(sim, kind);
+                self.inject(sim, kind);
             }
         }
     }
 
     /// Ends everything.
     pub fn heal(&mut self, sim: &mut Sim<'_>) {
-        for (_, undo) in std::mem::take(&mut self.open) {
+        for (_, undo) in std::mem::take(&mut self.active) {
             self.undo(sim, &undo);
         }
-        self.world.note(Fact::Fault("none from here on".into()));
+        self.world.record(Observation::Fault("none from here on".into()));
     }
 
     /// Asks for the votes of those that get none by themselves.
-    pub fn invite(&self) {
-        for (at, leader) in self
-            .left_out
+    pub fn add_excluded_voters(&self) {
+        for (node, leader) in self
+            .excluded
             .iter()
-            .filter_map(|at| Some((*at, self.world.leader()?)))
+            .filter_map(|node| Some((*node, self.world.leader()?)))
         {
-            self.world.order(leader, Order::Voter(VoterChange::Add, at));
+            self.world
+                .send_command(leader, NodeCommand::ChangeVoter(VoterChange::Add, node));
         }
     }
 
     /// An operator takes a vote away, or gives it.
-    fn wish(&mut self) {
-        let free: Vec<At> = (self.world.shape.kept..self.world.sites.len()).collect();
-        if let Some((at, leader)) = self.pick(&free).zip(self.world.leader()) {
-            let change = if self.world.votes(at) {
+    fn change_voter(&mut self) {
+        let free: Vec<NodeIndex> = (self.world.topology.permanent_voters..self.world.hosts.len()).collect();
+        if let Some((node, leader)) = self.pick(&free).zip(self.world.leader()) {
+            let change = if self.world.is_voter(node) {
                 VoterChange::Remove
             } else {
                 VoterChange::Add
             };
-            self.left_out.insert(at);
-            self.order(leader, Order::Voter(change, at));
+            self.excluded.insert(node);
+            self.send_command(leader, NodeCommand::ChangeVoter(change, node));
         }
     }
 
     fn millis(&self, from: u64, to: u64) -> Duration {
-        Duration::from_millis(from + self.chance.below(to - from))
+        Duration::from_millis(from + self.rng.below(to - from))
     }
 
     fn pick<T: Copy>(&self, from: &[T]) -> Option<T> {
-        let at = usize::try_from(self.chance.below(from.len() as u64)).ok()?;
-        from.get(at).copied()
+        let node = usize::try_from(self.rng.below(from.len() as u64)).ok()?;
+        from.get(node).copied()
     }
 
-    fn any(&self) -> At {
-        self.pick(&(0..self.world.sites.len()).collect::<Vec<_>>())
+    fn random_node(&self) -> NodeIndex {
+        self.pick(&(0..self.world.hosts.len()).collect::<Vec<_>>())
             .unwrap_or(0)
     }
 
     /// The leader more often than not: it is where things go wrong.
-    fn victim(&self) -> At {
-        let leader = self.world.leader().filter(|_| self.chance.below(3) != 0);
-        leader.unwrap_or_else(|| self.any())
+    fn victim(&self) -> NodeIndex {
+        let leader = self.world.leader().filter(|_| self.rng.below(3) != 0);
+        leader.unwrap_or_else(|| self.random_node())
     }
 
-    fn links_of(&self, at: At) -> Vec<(At, At)> {
-        (0..self.world.sites.len())
-            .filter(|other| *other != at)
-            .map(|other| (at, other))
+    fn links_of(&self, node: NodeIndex) -> Vec<(NodeIndex, NodeIndex)> {
+        (0..self.world.hosts.len())
+            .filter(|other| *other != node)
+            .map(|other| (node, other))
             .collect()
     }
 
-    fn note(&self, what: String) {
-        self.world.note(Fact::Fault(what));
+    fn record(&self, what: String) {
+        self.world.record(Observation::Fault(what));
     }
 
-    fn until(&mut self, sim: &Sim<'_>, time: Duration, undo: Undo) {
-        self.open.push((sim.elapsed() + time, undo));
+    fn schedule_undo(&mut self, sim: &Sim<'_>, time: Duration, undo: Undo) {
+        self.active.push((sim.elapsed() + time, undo));
     }
 
-    fn begin(&mut self, sim: &mut Sim<'_>, kind: &'static str) {
-        let at = self.victim();
+    fn inject(&mut self, sim: &mut Sim<'_>, kind: &'static str) {
+        let node = self.victim();
         match kind {
-            "kill" | "power" => self.crash(sim, at, kind == "power"),
+            "kill" | "power" => self.crash(sim, node, kind == "power"),
             "blackout" => {
-                for at in 0..self.world.sites.len() {
-                    self.crash(sim, at, true);
+                for node in 0..self.world.hosts.len() {
+                    self.crash(sim, node, true);
                 }
             }
-            "cut" | "one-way" | "stall" | "lapse" => self.part(sim, at, kind),
+            "cut" | "one-way" | "stall" | "lapse" => self.partition(sim, node, kind),
             "loss" => {
-                let per_mille = 2 + self.chance.below(30);
+                let per_mille = 2 + self.rng.below(30);
                 sim.set_fail_rate(per_mille as f64 / 1_000.0);
-                self.note(format!("{per_mille} of 1000 messages are lost"));
+                self.record(format!("{per_mille} of 1000 messages are lost"));
                 let time = self.millis(300, 3_000);
-                self.until(sim, time, Undo::Lossless);
+                self.schedule_undo(sim, time, Undo::Lossless);
             }
             "slow-disk" => {
-                let factor = 2 + self.chance.below(40);
-                self.world.slowness[at].store(factor, Ordering::Relaxed);
-                self.note(format!("disk of {at} is {factor} times slower"));
+                let factor = 2 + self.rng.below(40);
+                self.world.slowness[node].store(factor, Ordering::Relaxed);
+                self.record(format!("disk of {node} is {factor} times slower"));
                 let time = self.millis(300, 3_000);
-                self.until(sim, time, Undo::Fast(at));
+                self.schedule_undo(sim, time, Undo::Fast(node));
             }
             "wipe" | "old-disk" => self.wipe(sim, kind),
-            "voters" => self.wish(),
+            "voters" => self.change_voter(),
             // Founders find each other by their configuration alone.
             "move" if self.world.leader().is_some() => {
-                self.crash(sim, at, false);
-                self.world.sites[at].lock().port += 1;
-                self.note(format!("{at} gets another address"));
+                self.crash(sim, node, false);
+                self.world.hosts[node].lock().port += 1;
+                self.record(format!("{node} gets another address"));
             }
-            "hand-over" => self.order(at, Order::HandOver),
-            "roll" => self.order(at, Order::Roll),
-            "in-place" => self.order(at, Order::RestartInPlace),
-            _ => self.order(at, Order::Snapshot),
+            "hand-over" => self.send_command(node, NodeCommand::TransferLeadership),
+            "roll" => self.send_command(node, NodeCommand::GracefulRestart),
+            "in-place" => self.send_command(node, NodeCommand::RestartInPlace),
+            _ => self.send_command(node, NodeCommand::Snapshot),
         }
     }
 
-    fn order(&self, at: At, order: Order) {
-        if self.world.order(at, order) {
-            self.note(format!("{at} is told: {order:?}"));
+    fn send_command(&self, node: NodeIndex, command: NodeCommand) {
+        if self.world.send_command(node, command) {
+            self.record(format!("{node} is told: {command:?}"));
         }
     }
 
-    fn crash(&mut self, sim: &mut Sim<'_>, at: At, power: bool) {
-        if self.down.contains(&at) {
+    fn crash(&mut self, sim: &mut Sim<'_>, node: NodeIndex, power: bool) {
+        if self.down.contains(&node) {
             return;
         }
-        sim.crash(name(at));
-        self.down.push(at);
+        sim.crash(name(node));
+        self.down.push(node);
         {
-            let mut site = self.world.sites[at].lock();
-            site.orders = None;
-            site.shown = Default::default();
+            let mut host = self.world.hosts[node].lock();
+            host.commands = None;
+            host.status = Default::default();
             if power {
-                site.lose_power(self.chance.next_u64());
+                host.lose_power(self.rng.next_u64());
             }
         }
-        self.note(format!(
-            "{at} {}",
+        self.record(format!(
+            "{node} {}",
             if power { "loses power" } else { "is killed" }
         ));
-        let time = match self.chance.below(3) {
+        let time = match self.rng.below(3) {
             0 => self.millis(1_000, 6_000),
             _ => self.millis(10, 800),
         };
-        self.until(sim, time, Undo::Bounce(at));
+        self.schedule_undo(sim, time, Undo::Bounce(node));
     }
 
-    fn part(&mut self, sim: &mut Sim<'_>, at: At, kind: &str) {
-        let mut links = self.links_of(at);
-        if kind == "cut" && self.chance.below(2) == 0 {
+    fn partition(&mut self, sim: &mut Sim<'_>, node: NodeIndex, kind: &str) {
+        let mut links = self.links_of(node);
+        if kind == "cut" && self.rng.below(2) == 0 {
             links.truncate(1);
         }
         for (one, other) in &links {
@@ -261,7 +262,7 @@ impl<'a> Faults<'a> {
                 _ => sim.hold(name(*one), name(*other)),
             }
         }
-        self.note(format!("{kind}: {links:?}"));
+        self.record(format!("{kind}: {links:?}"));
         // A lapse is about as long as the lease: sometimes it is noticed, sometimes only just not.
         let time = match kind {
             "lapse" => self.millis(150, 450),
@@ -271,7 +272,7 @@ impl<'a> Faults<'a> {
             "cut" | "one-way" => Undo::Repair(links),
             _ => Undo::Release(links),
         };
-        self.until(sim, time, undo);
+        self.schedule_undo(sim, time, undo);
     }
 
     /// Takes a voter's disk away, or puts the one that went last back for a while. Only once that one's place has its vote again,
@@ -279,30 +280,33 @@ impl<'a> Faults<'a> {
     fn wipe(&mut self, sim: &mut Sim<'_>, kind: &str) {
         let world = self.world;
         let returning = self.wiped.filter(|_| kind == "old-disk");
-        let at = returning.unwrap_or_else(|| self.any() % world.shape.kept.max(1));
+        let node = returning.unwrap_or_else(|| self.random_node() % world.topology.permanent_voters.max(1));
         let knows_its_vote = {
-            let site = world.sites[at].lock();
-            site.shown.voters.contains(&site.directory)
+            let host = world.hosts[node].lock();
+            host.status.voters.contains(&host.directory)
         };
-        if world.shape.kept < 3 || !(0..world.shape.kept).all(|at| world.votes(at)) || !knows_its_vote {
+        if world.topology.permanent_voters < 3
+            || !(0..world.topology.permanent_voters).all(|node| world.is_voter(node))
+            || !knows_its_vote
+        {
             return;
         }
-        self.crash(sim, at, false);
-        self.wiped = Some(at);
+        self.crash(sim, node, false);
+        self.wiped = Some(node);
         if returning.is_some() {
-            world.sites[at].lock().swap_disks();
-            self.until(sim, self.millis(1_000, 3_000), Undo::NewDisk(at));
-            return self.note(format!("the old disk of {at} turns up"));
+            world.hosts[node].lock().swap_disks();
+            self.schedule_undo(sim, self.millis(1_000, 3_000), Undo::NewDisk(node));
+            return self.record(format!("the old disk of {node} turns up"));
         }
-        world.sites[at].lock().lose_disk(at);
-        self.note(format!("the disk of {at} is lost"));
+        world.hosts[node].lock().lose_disk(node);
+        self.record(format!("the disk of {node} is lost"));
     }
 
     fn undo(&mut self, sim: &mut Sim<'_>, undo: &Undo) {
         match undo {
-            Undo::Bounce(at) => {
-                self.down.retain(|down| down != at);
-                sim.bounce(name(*at));
+            Undo::Bounce(node) => {
+                self.down.retain(|down| down != node);
+                sim.bounce(name(*node));
             }
             Undo::Repair(links) => {
                 for (one, other) in links {
@@ -314,18 +318,18 @@ impl<'a> Faults<'a> {
                     sim.release(name(*one), name(*other));
                 }
             }
-            Undo::NewDisk(at) => {
-                sim.crash(name(*at));
-                let mut site = self.world.sites[*at].lock();
-                site.swap_disks();
-                site.shown = Default::default();
-                if !self.down.contains(at) {
-                    sim.bounce(name(*at));
+            Undo::NewDisk(node) => {
+                sim.crash(name(*node));
+                let mut host = self.world.hosts[*node].lock();
+                host.swap_disks();
+                host.status = Default::default();
+                if !self.down.contains(node) {
+                    sim.bounce(name(*node));
                 }
             }
             Undo::Lossless => sim.set_fail_rate(0.0),
-            Undo::Fast(at) => self.world.slowness[*at].store(1, Ordering::Relaxed),
+            Undo::Fast(node) => self.world.slowness[*node].store(1, Ordering::Relaxed),
         }
-        self.note(format!("over: {undo:?}"));
+        self.record(format!("over: {undo:?}"));
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 /// One controller, counted from 0.
-pub type At = usize;
+pub type NodeIndex = usize;
 
 /// An entry as it stands in a log: its term, and a checksum of its bytes.
 pub type Entry = (u64, u32);
@@ -23,11 +23,15 @@ pub struct Log {
 
 /// Something that was seen.
 #[derive(Clone, PartialEq, Eq)]
-pub enum Fact {
+pub enum Observation {
     /// A process began, with a snapshot up to a position.
-    Began { at: At, life: u32, position: u64 },
+    Started {
+        node: NodeIndex,
+        incarnation: u32,
+        position: u64,
+    },
     /// A process that nobody had hurt ended, or could not start.
-    Died { at: At, why: String },
+    Crashed { node: NodeIndex, reason: String },
     /// A vote became durable; `won` when it says whom the majority has chosen, which no vote of its own can undo.
     Voted {
         directory: String,
@@ -36,13 +40,13 @@ pub enum Fact {
         won: bool,
     },
     /// A controller said that it leads, with this log.
-    Led { at: At, term: u64, log: Log },
+    BecameLeader { node: NodeIndex, term: u64, log: Log },
     /// A log was looked at.
-    Logged { at: At, log: Log },
+    LogObserved { node: NodeIndex, log: Log },
     /// A process was told that an entry is committed. `durable_on` counts the voters' disks that would keep it then.
     Applied {
-        at: At,
-        life: u32,
+        node: NodeIndex,
+        incarnation: u32,
         position: u64,
         term: u64,
         batch: Option<Bytes>,
@@ -50,18 +54,22 @@ pub enum Fact {
         needed: usize,
     },
     /// A process was given a snapshot up to a position in place of entries.
-    Replaced { at: At, life: u32, position: u64 },
+    SnapshotInstalled {
+        node: NodeIndex,
+        incarnation: u32,
+        position: u64,
+    },
     /// A process published an image.
     Published {
-        at: At,
-        life: u32,
+        node: NodeIndex,
+        incarnation: u32,
         next_offset: i64,
         digest: u32,
     },
     /// A client was told that a block of producer ids is its own.
-    Acknowledged { at: At, term: u64, first: i64 },
+    Acknowledged { node: NodeIndex, term: u64, first: i64 },
     /// A client was told that nothing came of its command here.
-    Refused { at: At },
+    Rejected { node: NodeIndex },
     /// A change of the voters is committed, by their directories; `behind` are new ones that lack the membership before it.
     VotersChanged {
         added: BTreeSet<String>,
@@ -74,11 +82,15 @@ pub enum Fact {
     Healed { ends: Vec<Option<i64>>, voters: usize },
 }
 
-impl fmt::Debug for Fact {
+impl fmt::Debug for Observation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Began { at, life, position } => write!(f, "{at}/{life} begins at {position}"),
-            Self::Died { at, why } => write!(f, "{at} died: {why}"),
+            Self::Started {
+                node,
+                incarnation,
+                position,
+            } => write!(f, "{node}/{incarnation} begins at {position}"),
+            Self::Crashed { node, reason } => write!(f, "{node} died: {reason}"),
             Self::Voted {
                 directory,
                 term,
@@ -88,17 +100,21 @@ impl fmt::Debug for Fact {
                 let how = if *won { "follows" } else { "votes for" };
                 write!(f, "{directory} {how} {candidate} in term {term}")
             }
-            Self::Led { at, term, log } => {
+            Self::BecameLeader { node, term, log } => {
                 let end = log
                     .entries
                     .last_key_value()
                     .map_or(log.begin, |(index, _)| index + 1);
-                write!(f, "{at} leads term {term} with a log from {} to {end}", log.begin)
+                write!(
+                    f,
+                    "{node} leads term {term} with a log from {} to {end}",
+                    log.begin
+                )
             }
-            Self::Logged { at, .. } => write!(f, "{at}: its log was looked at"),
+            Self::LogObserved { node, .. } => write!(f, "{node}: its log was looked at"),
             Self::Applied {
-                at,
-                life,
+                node,
+                incarnation,
                 position,
                 term,
                 batch,
@@ -108,22 +124,29 @@ impl fmt::Debug for Fact {
                 let bytes = batch.as_ref().map_or(0, Bytes::len);
                 write!(
                     f,
-                    "{at}/{life} applies {position} of term {term}, {bytes} bytes, on {durable_on} disks"
+                    "{node}/{incarnation} applies {position} of term {term}, {bytes} bytes, on {durable_on} disks"
                 )
             }
-            Self::Replaced { at, life, position } => {
-                write!(f, "{at}/{life} is given a snapshot up to {position}")
+            Self::SnapshotInstalled {
+                node,
+                incarnation,
+                position,
+            } => {
+                write!(f, "{node}/{incarnation} is given a snapshot up to {position}")
             }
             Self::Published {
-                at,
-                life,
+                node,
+                incarnation,
                 next_offset,
                 digest,
-            } => write!(f, "{at}/{life} publishes offset {next_offset}, {digest:08x}"),
-            Self::Acknowledged { at, term, first } => {
-                write!(f, "{at} acknowledges ids from {first} in term {term}")
+            } => write!(
+                f,
+                "{node}/{incarnation} publishes offset {next_offset}, {digest:08x}"
+            ),
+            Self::Acknowledged { node, term, first } => {
+                write!(f, "{node} acknowledges ids from {first} in term {term}")
             }
-            Self::Refused { at } => write!(f, "{at} refuses"),
+            Self::Rejected { node } => write!(f, "{node} refuses"),
             Self::VotersChanged { added, removed, .. } => write!(f, "voters: +{added:?} -{removed:?}"),
             Self::Fault(what) => write!(f, "fault: {what}"),
             Self::Healed { ends, voters } => write!(f, "healed: {ends:?}, {voters} voters"),
@@ -135,40 +158,42 @@ impl fmt::Debug for Fact {
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// In the order in which they were seen.
-    pub facts: Vec<(Duration, Fact)>,
+    pub observations: Vec<(Duration, Observation)>,
 }
 
 impl History {
     /// Notes a fact.
-    pub fn note(&mut self, when: Duration, fact: Fact) {
-        self.facts.push((when, fact));
+    pub fn record(&mut self, when: Duration, observation: Observation) {
+        self.observations.push((when, observation));
     }
 
     /// The facts without their moments.
-    pub fn iter(&self) -> impl Iterator<Item = &Fact> {
-        self.facts.iter().map(|(_, fact)| fact)
+    pub fn iter(&self) -> impl Iterator<Item = &Observation> {
+        self.observations.iter().map(|(_, observation)| observation)
     }
 
     /// One number for all of it, equal for equal runs.
     pub fn digest(&self) -> u32 {
-        (self.facts.iter()).fold(0, |so_far, (when, fact)| {
-            crc32c::crc32c_append(so_far, format!("{when:?} {fact:?}\n").as_bytes())
+        (self.observations.iter()).fold(0, |accumulated, (when, observation)| {
+            crc32c::crc32c_append(accumulated, format!("{when:?} {observation:?}\n").as_bytes())
         })
     }
 
     /// How many facts there are of a kind.
-    pub fn count(&self, of: impl Fn(&Fact) -> bool) -> usize {
-        self.iter().filter(|fact| of(fact)).count()
+    pub fn count(&self, of: impl Fn(&Observation) -> bool) -> usize {
+        self.iter().filter(|observation| of(observation)).count()
     }
 }
 
 #[cfg(test)]
-impl FromIterator<Fact> for History {
-    fn from_iter<I: IntoIterator<Item = Fact>>(facts: I) -> History {
+impl FromIterator<Observation> for History {
+    fn from_iter<I: IntoIterator<Item = Observation>>(observations: I) -> History {
         let seconds = |n: usize| Duration::from_secs(n as u64);
-        let facts = facts.into_iter().enumerate();
+        let observations = observations.into_iter().enumerate();
         History {
-            facts: facts.map(|(n, fact)| (seconds(n), fact)).collect(),
+            observations: observations
+                .map(|(n, observation)| (seconds(n), observation))
+                .collect(),
         }
     }
 }

@@ -2,7 +2,7 @@
 //! sockets and disks in memory, under kills, power losses, lost disks, cuts, lost messages and slow disks, while voters come, go
 //! and move.
 //!
-//! Every run is decided by its seed and is a process of its own; [`chance`] lists each source of chance and how it is closed. In the environment:
+//! Every run is decided by its seed and is a process of its own; [`rng`] lists each source of chance and how it is closed. In the environment:
 //! `TURMOIL_SEED` begins there, `TURMOIL_SEEDS` runs so many, `TURMOIL_MILLIS` disturbs each for so long, `TURMOIL_ONLY=kill,loss` allows only these faults, and
 //! `TURMOIL_STORY=1` prints everything that was seen. A law that breaks fails the run and prints the command that repeats it.
 #![allow(clippy::print_stdout, reason = "it reports to a terminal")]
@@ -28,17 +28,17 @@ use simulation::{Report, run};
 /// Seeds that every change must pass.
 const SEEDS: u64 = 6;
 /// How long a quorum is disturbed, in the simulation.
-const DISTURBED: Duration = Duration::from_secs(12);
+const FAULT_DURATION: Duration = Duration::from_secs(12);
 /// Names the seed that a process was started for.
-const ALONE: &str = "TURMOIL_ALONE";
-const MILLIS: &str = "TURMOIL_MILLIS";
-const STORY: &str = "TURMOIL_STORY";
+const CHILD_SEED_VAR: &str = "TURMOIL_ALONE";
+const MILLIS_VAR: &str = "TURMOIL_MILLIS";
+const TRACE_VAR: &str = "TURMOIL_STORY";
 /// Begins the line of numbers that is added up.
 const TOTALS: &str = "totals ";
 /// Less is enough to find a source of chance.
-const DISTURBED_TWICE: Duration = Duration::from_secs(6);
+const DETERMINISM_FAULT_DURATION: Duration = Duration::from_secs(6);
 /// Lines of a story that are shown when a law was broken.
-const STORY_LINES: usize = 80;
+const TRACE_LINES: usize = 80;
 /// What fills a story and is rarely what matters.
 const ORDINARY: &[&str] = &[" applies ", " publishes ", " acknowledges ", " refuses"];
 
@@ -68,24 +68,24 @@ fn only() -> Vec<String> {
     kinds
 }
 
-fn tell(report: &Report) {
+fn print_report(report: &Report) {
     println!("{report}");
-    if setting(STORY).is_some() {
-        report.story.iter().for_each(|line| println!("{line}"));
+    if setting(TRACE_VAR).is_some() {
+        report.trace.iter().for_each(|line| println!("{line}"));
     }
-    if report.broken.is_empty() {
+    if report.violations.is_empty() {
         return;
     }
     let is_ordinary = |line: &str| ORDINARY.iter().any(|word| line.contains(word));
-    let lines: Vec<_> = report.story.iter().filter(|line| !is_ordinary(line)).collect();
-    for line in lines.iter().skip(lines.len().saturating_sub(STORY_LINES)) {
+    let lines: Vec<_> = report.trace.iter().filter(|line| !is_ordinary(line)).collect();
+    for line in lines.iter().skip(lines.len().saturating_sub(TRACE_LINES)) {
         println!("{line}");
     }
-    for law in &report.broken {
-        println!("BROKEN: {law}");
+    for invariant in &report.violations {
+        println!("BROKEN: {invariant}");
     }
     let seed = report.seed;
-    let millis = setting(MILLIS).unwrap_or(u64::try_from(DISTURBED.as_millis()).unwrap());
+    let millis = setting(MILLIS_VAR).unwrap_or(u64::try_from(FAULT_DURATION.as_millis()).unwrap());
     println!(
         "again: TURMOIL_SEED={seed} TURMOIL_SEEDS=1 TURMOIL_MILLIS={millis} \
          cargo test -p controller --test turmoil seeds -- --nocapture"
@@ -93,21 +93,21 @@ fn tell(report: &Report) {
 }
 
 /// Runs the seed that this process was started for.
-fn run_alone(seed: u64) {
+fn run_child(seed: u64) {
     #[cfg(feature = "mutants")]
     if let Some((_, mutant)) = host::env_vars().iter().find(|(key, _)| key == "MILLRACE_MUTANT") {
         assert!(controller::mutants::select(mutant), "there is no mutant {mutant}");
     }
-    let disturbed = setting(MILLIS).map_or(DISTURBED, Duration::from_millis);
-    let report = run(seed, disturbed, &only());
-    tell(&report);
+    let fault_duration = setting(MILLIS_VAR).map_or(FAULT_DURATION, Duration::from_millis);
+    let report = run(seed, fault_duration, &only());
+    print_report(&report);
     println!("{TOTALS}{}", report.totals());
-    assert!(report.broken.is_empty(), "seed {seed} breaks a law");
+    assert!(report.violations.is_empty(), "seed {seed} breaks a law");
 }
 
 /// What a seed printed, run in a process of its own: tokio counts the runtimes of a process, and what it draws depends
 /// on the count.
-fn in_its_own_process(seed: u64, disturbed: Duration, story: bool) -> String {
+fn run_in_subprocess(seed: u64, fault_duration: Duration, trace: bool) -> String {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args([
         "--exact",
@@ -115,35 +115,35 @@ fn in_its_own_process(seed: u64, disturbed: Duration, story: bool) -> String {
         "--nocapture",
         "--test-threads=1",
     ]);
-    command.env(ALONE, seed.to_string());
-    command.env(MILLIS, disturbed.as_millis().to_string());
-    if story {
-        command.env(STORY, "1");
+    command.env(CHILD_SEED_VAR, seed.to_string());
+    command.env(MILLIS_VAR, fault_duration.as_millis().to_string());
+    if trace {
+        command.env(TRACE_VAR, "1");
     }
     let output = command.stderr(Stdio::inherit()).output().unwrap();
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success(), "{said}");
-    said
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    assert!(output.status.success(), "{stdout}");
+    stdout
 }
 
 #[test]
 fn seeds_keep_every_law() {
-    if let Some(seed) = setting(ALONE) {
-        return run_alone(seed);
+    if let Some(seed) = setting(CHILD_SEED_VAR) {
+        return run_child(seed);
     }
     let (from, count) = (
         setting("TURMOIL_SEED").unwrap_or(1),
         setting("TURMOIL_SEEDS").unwrap_or(SEEDS),
     );
-    let disturbed = setting(MILLIS).map_or(DISTURBED, Duration::from_millis);
+    let fault_duration = setting(MILLIS_VAR).map_or(FAULT_DURATION, Duration::from_millis);
     let mut sums = [0; 9];
     for seed in from..from + count {
-        let said = in_its_own_process(seed, disturbed, setting(STORY).is_some());
-        let lines = said
+        let stdout = run_in_subprocess(seed, fault_duration, setting(TRACE_VAR).is_some());
+        let lines = stdout
             .lines()
             .filter(|line| !line.starts_with(TOTALS) && line.contains("seed "));
         lines.for_each(|line| println!("{line}"));
-        let totals = said.lines().find_map(|line| line.strip_prefix(TOTALS)).unwrap();
+        let totals = stdout.lines().find_map(|line| line.strip_prefix(TOTALS)).unwrap();
         for (sum, number) in sums.iter_mut().zip(totals.split(' ')) {
             *sum += number.parse::<u64>().unwrap();
         }
@@ -172,17 +172,17 @@ fn seeds_keep_every_law() {
 #[test]
 fn a_seed_gives_the_same_history_twice() {
     let seed = setting("TURMOIL_SEED").unwrap_or(1);
-    let twin = || in_its_own_process(seed, DISTURBED_TWICE, true);
+    let twin = || run_in_subprocess(seed, DETERMINISM_FAULT_DURATION, true);
     let (one, other) = (twin(), twin());
-    let history = |said: &str| -> Vec<String> {
-        let lines = said.lines().filter(|line| !line.starts_with("test "));
+    let history = |stdout: &str| -> Vec<String> {
+        let lines = stdout.lines().filter(|line| !line.starts_with("test "));
         lines.map(str::to_owned).collect()
     };
     let (one, other) = (history(&one), history(&other));
 
     let differs = one.iter().zip(&other).position(|(one, other)| one != other);
-    if let Some(at) = differs {
-        for line in at.saturating_sub(5)..at + 3 {
+    if let Some(node) = differs {
+        for line in node.saturating_sub(5)..node + 3 {
             println!("{:?}\n{:?}", one.get(line), other.get(line));
         }
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use ::net::ChannelTimeouts;
-use controller::quorum::Dial;
+use controller::quorum::Dialer;
 use futures::Stream;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -19,14 +19,14 @@ use turmoil::net::{TcpListener, TcpStream};
 pub const PORT: u16 = 9093;
 
 /// Channels that dial through the simulated network, by simulated names.
-pub fn dial() -> Dial {
+pub fn dial() -> Dialer {
     let connector = tower::service_fn(|uri: Uri| async move {
         let host = uri.host().unwrap_or_default().to_owned();
         let stream = TcpStream::connect((host, uri.port_u16().unwrap_or(PORT))).await?;
         Ok::<_, io::Error>(TokioIo::new(stream))
     });
-    Arc::new(move |address: &str, patience: ChannelTimeouts| {
-        let endpoint = ::net::endpoint(address, patience).connect_timeout(patience.connect);
+    Arc::new(move |address: &str, timeout: ChannelTimeouts| {
+        let endpoint = ::net::endpoint(address, timeout).connect_timeout(timeout.connect);
         endpoint.connect_with_connector_lazy(connector)
     })
 }

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use controller::driver::{Outlets, Shell, image_of};
-use controller::inbox::Inbox;
+use controller::driver::{DriverOutputs, DriverTask, image_from_snapshot};
+use controller::inbox::CommandQueue;
 use controller::metrics::ControllerMetrics;
-use controller::published::Published;
-use controller::quorum::{Addressing, Committed, Opened, Quorum, server};
-use controller::space::Space;
+use controller::published::PublishedMetadata;
+use controller::quorum::{Committed, PeerRegistry, RaftNode, RaftStorage, server};
+use controller::space::DiskSpace;
 use controller_core::driver::Driver;
 use controller_core::driver::event::LogPosition;
 use controller_core::settings::Settings;
@@ -25,29 +25,29 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use crate::history::{At, Fact};
+use crate::history::{NodeIndex, Observation};
 use crate::invariants::digest;
 use crate::net::{dial, incoming};
-use crate::site::{Order, Site, TIMING, World, id};
+use crate::site::{Host, NodeCommand, TIMING, World, id};
 use crate::{clients, streams};
 
 /// How long an operating system takes to start a process anew.
 const RESTART: Duration = Duration::from_millis(20);
 
 /// Runs a controller, over and over: until the machine it is on is crashed.
-pub async fn run(world: Arc<World>, at: At) -> turmoil::Result {
+pub async fn run(world: Arc<World>, node: NodeIndex) -> turmoil::Result {
     loop {
-        let process = match Process::start(&world, at).await {
+        let process = match Process::start(&world, node).await {
             Ok(process) => process,
-            Err(why) => {
-                world.note(Fact::Died { at, why });
+            Err(reason) => {
+                world.record(Observation::Crashed { node, reason });
                 return Ok(());
             }
         };
-        match process.until_it_ends().await {
-            Ok(()) => pass(RESTART).await,
-            Err(why) => {
-                world.note(Fact::Died { at, why });
+        match process.run_until_exit().await {
+            Ok(()) => sleep(RESTART).await,
+            Err(reason) => {
+                world.record(Observation::Crashed { node, reason });
                 return Ok(());
             }
         }
@@ -55,14 +55,14 @@ pub async fn run(world: Arc<World>, at: At) -> turmoil::Result {
 }
 
 /// Lets time pass in the simulation.
-pub async fn pass(time: Duration) {
+pub async fn sleep(time: Duration) {
     tokio::time::sleep(time).await;
 }
 
 /// The clocks of a simulated machine.
-struct Clocks(Instant);
+struct SimulatedClock(Instant);
 
-impl Clock for Clocks {
+impl Clock for SimulatedClock {
     fn now(&self) -> Moment {
         Moment::from_nanos(u64::try_from(self.0.elapsed().as_nanos()).unwrap_or(u64::MAX))
     }
@@ -74,66 +74,75 @@ impl Clock for Clocks {
 
 struct Process {
     world: Arc<World>,
-    at: At,
-    quorum: Arc<Quorum>,
-    orders: mpsc::UnboundedReceiver<Order>,
+    node: NodeIndex,
+    quorum: Arc<RaftNode>,
+    commands: mpsc::UnboundedReceiver<NodeCommand>,
     stop: watch::Sender<bool>,
     tasks: Vec<JoinHandle<()>>,
     /// Ends when something that a process cannot live without has.
-    vital: mpsc::UnboundedReceiver<&'static str>,
+    task_exits: mpsc::UnboundedReceiver<&'static str>,
 }
 
 impl Process {
-    async fn start(world: &Arc<World>, at: At) -> Result<Process, String> {
-        let (life, medium) = {
-            let mut site = world.sites[at].lock();
-            site.lives += 1;
-            (site.lives, site.medium.clone())
+    async fn start(world: &Arc<World>, node: NodeIndex) -> Result<Process, String> {
+        let (incarnation, medium) = {
+            let mut host = world.hosts[node].lock();
+            host.incarnations += 1;
+            (host.incarnations, host.medium.clone())
         };
-        let seed = streams::of(world.seed, streams::PROCESS, (at as u64) << 32 | u64::from(life));
+        let seed = streams::seed_for(
+            world.seed,
+            streams::PROCESS,
+            (node as u64) << 32 | u64::from(incarnation),
+        );
         let latency = {
-            let (world, chance) = (world.clone(), SeededEntropy::new(seed ^ 1));
-            move || Duration::from_millis((1 + chance.below(3)) * world.slowness[at].load(Ordering::Relaxed))
+            let (world, rng) = (world.clone(), SeededEntropy::new(seed ^ 1));
+            move || Duration::from_millis((1 + rng.below(3)) * world.slowness[node].load(Ordering::Relaxed))
         };
-        let disk = world.disk(at);
-        let opened = Opened::in_memory(&medium, &disk, &Site::layout(), latency);
-        let opened = opened.map_err(|why| format!("its log is {why}"))?;
-        let (committed, told) = mpsc::unbounded_channel();
+        let disk = world.disk(node);
+        let opened = RaftStorage::in_memory(&medium, &disk, &Host::layout(), latency);
+        let opened = opened.map_err(|reason| format!("its log is {reason}"))?;
+        let (committed, committed_rx) = mpsc::unbounded_channel();
         let entropy: Arc<dyn Entropy> = Arc::new(SeededEntropy::new(seed));
-        let (quorum, snapshot) = Quorum::start(opened, addressing(world, at), TIMING, entropy, committed)
-            .await
-            .map_err(|fault| fault.to_string())?;
+        let (quorum, snapshot) =
+            RaftNode::start(opened, peer_registry(world, node), TIMING, entropy, committed)
+                .await
+                .map_err(|fault| fault.to_string())?;
         let (position, image) = match snapshot {
             None => (0, Image::default()),
-            Some((position, dump)) => (position, image_of(dump)?),
+            Some((position, contents)) => (position, image_from_snapshot(contents)?),
         };
-        world.note(Fact::Began { at, life, position });
-        let (ordering, orders) = mpsc::unbounded_channel();
-        world.sites[at].lock().orders = Some(ordering);
-        let (vitals, vital) = mpsc::unbounded_channel();
+        world.record(Observation::Started {
+            node,
+            incarnation,
+            position,
+        });
+        let (command_tx, commands) = mpsc::unbounded_channel();
+        world.hosts[node].lock().commands = Some(command_tx);
+        let (exit_tx, task_exits) = mpsc::unbounded_channel();
         let (stop, stopped) = watch::channel(false);
-        let parts = Parts {
+        let parts = Components {
             world: world.clone(),
-            at,
-            life,
+            node,
+            incarnation,
             quorum: quorum.clone(),
         };
         let mut tasks = vec![
             parts
-                .serve(stopped, vitals.clone())
+                .serve(stopped, exit_tx.clone())
                 .await
                 .map_err(|fault| fault.to_string())?,
         ];
-        tasks.extend(parts.upkeep());
-        tasks.extend(parts.drive(image, LogPosition(position), told, vitals));
+        tasks.extend(parts.spawn_background_tasks());
+        tasks.extend(parts.drive(image, LogPosition(position), committed_rx, exit_tx));
         Ok(Process {
             world: world.clone(),
-            at,
+            node,
             quorum,
-            orders,
+            commands,
             stop,
             tasks,
-            vital,
+            task_exits,
         })
     }
 
@@ -141,68 +150,68 @@ impl Process {
     ///
     /// # Errors
     /// Why it ended by itself.
-    async fn until_it_ends(mut self) -> Result<(), String> {
+    async fn run_until_exit(mut self) -> Result<(), String> {
         loop {
             tokio::select! {
                 biased;
-                why = self.quorum.died() => return Err(why),
-                Some(what) = self.vital.recv() => return Err(format!("{what} ended")),
-                Some(order) = self.orders.recv() => match order {
-                    Order::HandOver => {
-                        self.quorum.hand_over(Duration::from_millis(250)).await;
+                reason = self.quorum.wait_for_failure() => return Err(reason),
+                Some(what) = self.task_exits.recv() => return Err(format!("{what} ended")),
+                Some(command) = self.commands.recv() => match command {
+                    NodeCommand::TransferLeadership => {
+                        self.quorum.transfer_leadership(Duration::from_millis(250)).await;
                     }
-                    Order::Snapshot => self.quorum.take_snapshot().await,
-                    Order::Roll => {
-                        self.quorum.hand_over(Duration::from_millis(250)).await;
+                    NodeCommand::Snapshot => self.quorum.take_snapshot().await,
+                    NodeCommand::GracefulRestart => {
+                        self.quorum.transfer_leadership(Duration::from_millis(250)).await;
                         break;
                     }
-                    Order::RestartInPlace => break,
-                    Order::Voter(change, at) => self.wish(change, at),
+                    NodeCommand::RestartInPlace => break,
+                    NodeCommand::ChangeVoter(change, node) => self.change_voter(change, node),
                 },
             }
         }
-        self.leave().await;
+        self.stop().await;
         Ok(())
     }
 
-    fn wish(&mut self, change: VoterChange, at: At) {
+    fn change_voter(&mut self, change: VoterChange, node: NodeIndex) {
         let quorum = self.quorum.clone();
-        let wish = VoterRequest {
+        let request = VoterRequest {
             change,
-            controller: ControllerId(id(at)),
+            controller: ControllerId(id(node)),
             directory: None,
         };
         // What comes of it shows in the log.
         self.tasks.push(tokio::spawn(async move {
-            drop(quorum.change_voter(&wish, false).await)
+            drop(quorum.change_voter(&request, false).await)
         }));
     }
 
-    async fn leave(self) {
+    async fn stop(self) {
         self.stop.send_replace(true);
         self.tasks.iter().for_each(JoinHandle::abort);
         self.quorum.stop().await;
-        let mut site = self.world.sites[self.at].lock();
-        site.orders = None;
-        site.shown = Default::default();
+        let mut host = self.world.hosts[self.node].lock();
+        host.commands = None;
+        host.status = Default::default();
     }
 }
 
-fn addressing(world: &Arc<World>, at: At) -> Arc<Addressing> {
+fn peer_registry(world: &Arc<World>, node: NodeIndex) -> Arc<PeerRegistry> {
     let (directory, cluster_id) = {
-        let site = world.sites[at].lock();
-        (site.directory.clone(), site.cluster_id.clone())
+        let host = world.hosts[node].lock();
+        (host.directory.clone(), host.cluster_id.clone())
     };
     let joined = world.clone();
-    let adopt = Box::new(move |cluster_id: &str| joined.join(at, cluster_id));
-    let addressing = Addressing::new(
-        ControllerId(id(at)),
+    let adopt = Box::new(move |cluster_id: &str| joined.join(node, cluster_id));
+    let peers = PeerRegistry::new(
+        ControllerId(id(node)),
         directory,
-        world.contacts(at),
+        world.quorum_config(node),
         cluster_id,
         adopt,
     );
-    Arc::new(addressing.dialling(dial()))
+    Arc::new(peers.with_dialer(dial()))
 }
 
 /// The settings that a controller of the simulation reads from its file.
@@ -215,30 +224,30 @@ pub fn settings(cluster_id: String) -> Settings {
     Settings::from_config(cluster_id, &config, Arc::new(node))
 }
 
-struct Parts {
+struct Components {
     world: Arc<World>,
-    at: At,
-    life: u32,
-    quorum: Arc<Quorum>,
+    node: NodeIndex,
+    incarnation: u32,
+    quorum: Arc<RaftNode>,
 }
 
 /// Says what ended, be it by a panic.
-struct Told(&'static str, mpsc::UnboundedSender<&'static str>);
+struct ExitGuard(&'static str, mpsc::UnboundedSender<&'static str>);
 
-impl Drop for Told {
+impl Drop for ExitGuard {
     fn drop(&mut self) {
         // Nobody listens any more when the process ends in order.
         let _ = self.1.send(self.0);
     }
 }
 
-impl Parts {
+impl Components {
     async fn serve(
         &self,
         mut stopped: watch::Receiver<bool>,
-        vitals: mpsc::UnboundedSender<&'static str>,
+        exit_tx: mpsc::UnboundedSender<&'static str>,
     ) -> io::Result<JoinHandle<()>> {
-        let port = self.world.sites[self.at].lock().port;
+        let port = self.world.hosts[self.node].lock().port;
         let serving = tonic::transport::Server::builder()
             .add_service(server(self.quorum.clone()))
             .serve_with_incoming_shutdown(incoming(port).await?, async move {
@@ -246,19 +255,19 @@ impl Parts {
                 let _ = stopped.wait_for(|stop| *stop).await;
             });
         Ok(tokio::spawn(async move {
-            let _told = Told("the listener", vitals);
+            let _guard = ExitGuard("the listener", exit_tx);
             serving.await.expect("nothing hurts a simulated listener");
         }))
     }
 
-    fn upkeep(&self) -> Vec<JoinHandle<()>> {
-        let [founder, keeper, snapshots, seen] = [(); 4].map(|()| self.quorum.clone());
-        let (world, at) = (self.world.clone(), self.at);
+    fn spawn_background_tasks(&self) -> Vec<JoinHandle<()>> {
+        let [bootstrapper, maintainer, snapshots, seen] = [(); 4].map(|()| self.quorum.clone());
+        let (world, node) = (self.world.clone(), self.node);
         vec![
-            tokio::spawn(async move { founder.found().await.expect("the disk takes the id") }),
-            tokio::spawn(async move { keeper.keep_membership().await }),
-            tokio::spawn(async move { snapshots.keep_snapshots().await }),
-            tokio::spawn(watch_the_lead(world, at, seen)),
+            tokio::spawn(async move { bootstrapper.bootstrap().await.expect("the disk takes the id") }),
+            tokio::spawn(async move { maintainer.maintain_membership().await }),
+            tokio::spawn(async move { snapshots.run_snapshot_policy().await }),
+            tokio::spawn(watch_leadership(world, node, seen)),
         ]
     }
 
@@ -266,16 +275,16 @@ impl Parts {
         &self,
         image: Image,
         position: LogPosition,
-        told: mpsc::UnboundedReceiver<Committed>,
-        vitals: mpsc::UnboundedSender<&'static str>,
+        committed_rx: mpsc::UnboundedReceiver<Committed>,
+        exit_tx: mpsc::UnboundedSender<&'static str>,
     ) -> Vec<JoinHandle<()>> {
-        let clock: Arc<dyn Clock> = Arc::new(Clocks(Instant::now()));
+        let clock: Arc<dyn Clock> = Arc::new(SimulatedClock(Instant::now()));
         let (active, is_active) = watch::channel(None);
-        let (_, space) = watch::channel(Space::Enough);
-        let (inbox, inputs) = Inbox::new(clock.clone(), is_active, space);
-        let published = Arc::new(Published::new(image.clone()));
-        let outlets = Outlets {
-            doubted: Arc::default(),
+        let (_, space) = watch::channel(DiskSpace::Enough);
+        let (inbox, inputs) = CommandQueue::new(clock.clone(), is_active, space);
+        let published = Arc::new(PublishedMetadata::new(image.clone()));
+        let outputs = DriverOutputs {
+            suspected_brokers: Arc::default(),
             published: published.clone(),
             history: controller::history::History::default(),
             active,
@@ -285,18 +294,34 @@ impl Parts {
         let (passing, committed) = mpsc::unbounded_channel();
         let quorum = self.quorum.clone();
         let driving = async move {
-            let _told = Told("the driver", vitals);
-            let settings = settings(quorum.addressing().known_cluster_id().await);
+            let _guard = ExitGuard("the driver", exit_tx);
+            let settings = settings(quorum.peers().wait_for_cluster_id().await);
             let driver = Driver::new(settings, image, position);
-            Shell::new(driver, quorum, clock, outlets)
+            DriverTask::new(driver, quorum, clock, outputs)
                 .run(committed, inputs)
                 .await;
         };
         vec![
             tokio::spawn(driving),
-            tokio::spawn(tap(self.world.clone(), self.at, self.life, told, passing)),
-            tokio::spawn(watch_images(self.world.clone(), self.at, self.life, published)),
-            tokio::spawn(clients::run(self.world.clone(), self.at, self.life, inbox)),
+            tokio::spawn(tap(
+                self.world.clone(),
+                self.node,
+                self.incarnation,
+                committed_rx,
+                passing,
+            )),
+            tokio::spawn(watch_images(
+                self.world.clone(),
+                self.node,
+                self.incarnation,
+                published,
+            )),
+            tokio::spawn(clients::run(
+                self.world.clone(),
+                self.node,
+                self.incarnation,
+                inbox,
+            )),
         ]
     }
 }
@@ -304,22 +329,22 @@ impl Parts {
 /// Sees everything that is committed on its way to the driver.
 async fn tap(
     world: Arc<World>,
-    at: At,
-    life: u32,
-    mut told: mpsc::UnboundedReceiver<Committed>,
+    node: NodeIndex,
+    incarnation: u32,
+    mut committed_rx: mpsc::UnboundedReceiver<Committed>,
     driver: mpsc::UnboundedSender<Committed>,
 ) {
-    while let Some(committed) = told.recv().await {
+    while let Some(committed) = committed_rx.recv().await {
         match &committed {
             Committed::Entry {
                 position,
                 term,
                 batch,
             } => {
-                let (durable_on, needed) = world.applies(*position, *term);
-                world.note(Fact::Applied {
-                    at,
-                    life,
+                let (durable_on, needed) = world.on_apply(*position, *term);
+                world.record(Observation::Applied {
+                    node,
+                    incarnation,
                     position: *position,
                     term: *term,
                     batch: batch.clone(),
@@ -327,12 +352,16 @@ async fn tap(
                     needed,
                 });
             }
-            Committed::Replaced { position, .. } => {
+            Committed::SnapshotInstalled { position, .. } => {
                 world.installs.fetch_add(1, Ordering::Relaxed);
                 let position = *position;
-                world.note(Fact::Replaced { at, life, position });
+                world.record(Observation::SnapshotInstalled {
+                    node,
+                    incarnation,
+                    position,
+                });
             }
-            Committed::Capture(_) => {}
+            Committed::CaptureSnapshot(_) => {}
         }
         if driver.send(committed).is_err() {
             return;
@@ -340,42 +369,50 @@ async fn tap(
     }
 }
 
-async fn watch_images(world: Arc<World>, at: At, life: u32, published: Arc<Published>) {
-    let mut news = published.news();
+async fn watch_images(
+    world: Arc<World>,
+    node: NodeIndex,
+    incarnation: u32,
+    published: Arc<PublishedMetadata>,
+) {
+    let mut updates = published.updates();
     loop {
-        news.borrow_and_update();
+        updates.borrow_and_update();
         let image = published.image();
         let next_offset = image.next_offset.0;
-        world.sites[at].lock().shown.end = Some(next_offset);
-        world.note(Fact::Published {
-            at,
-            life,
+        world.hosts[node].lock().status.end = Some(next_offset);
+        world.record(Observation::Published {
+            node,
+            incarnation,
             next_offset,
             digest: digest(&image),
         });
-        if news.changed().await.is_err() {
+        if updates.changed().await.is_err() {
             return;
         }
     }
 }
 
-async fn watch_the_lead(world: Arc<World>, at: At, quorum: Arc<Quorum>) {
-    let mut changes = quorum.changes();
+async fn watch_leadership(world: Arc<World>, node: NodeIndex, quorum: Arc<RaftNode>) {
+    let mut changes = quorum.watch_status();
     let mut led = None;
     loop {
-        let leads = quorum.standing().leads().map(|term| term.0);
-        let members = quorum.members().into_iter().filter(|member| member.votes);
+        let leads = quorum.status().leader_term().map(|term| term.0);
+        let members = quorum
+            .member_statuses()
+            .into_iter()
+            .filter(|member| member.is_voter);
         let voters = members.map(|member| member.directory).collect();
         let log = {
-            let mut site = world.sites[at].lock();
-            site.shown.leads = leads;
-            site.shown.voters = voters;
-            site.log()
+            let mut host = world.hosts[node].lock();
+            host.status.leads = leads;
+            host.status.voters = voters;
+            host.log()
         };
         if let Some(term) = leads.filter(|_| led != leads) {
-            world.note(Fact::Led { at, term, log });
+            world.record(Observation::BecameLeader { node, term, log });
         }
         led = leads;
-        changes.next().await;
+        changes.changed().await;
     }
 }

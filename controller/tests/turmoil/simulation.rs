@@ -9,16 +9,16 @@ use std::time::Duration;
 use host::{Entropy, SeededEntropy};
 use turmoil::{Builder, Sim};
 
-use crate::faults::Faults;
-use crate::history::{Fact, History};
-use crate::invariants::{Replayed, broken};
-use crate::site::{Shape, World, name};
+use crate::faults::FaultInjector;
+use crate::history::{History, Observation};
+use crate::invariants::{Replayed, violations};
+use crate::site::{Topology, World, name};
 use crate::{chance, process, streams};
 
 /// How long it may take to work again afterwards: a wiped disk may have to be learned first.
-const HEALING_MAX: Duration = Duration::from_secs(30);
+const HEALING_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often the logs are compared.
-const LOOK_INTERVAL_STEPS: u64 = 200;
+const LOG_CHECK_INTERVAL_STEPS: u64 = 200;
 
 /// What came of a seed.
 #[derive(Clone, Debug, Default)]
@@ -36,7 +36,7 @@ pub struct Report {
     /// Batches that a client was told of.
     pub acknowledged: usize,
     /// Commands that came to nothing.
-    pub refused: usize,
+    pub rejected: usize,
     /// Batches that every replay skips.
     pub skipped: usize,
     /// Snapshots given to followers.
@@ -50,9 +50,9 @@ pub struct Report {
     /// Time in the simulation.
     pub simulated: Duration,
     /// Laws that were broken.
-    pub broken: Vec<String>,
+    pub violations: Vec<String>,
     /// What was seen, the last lines of it when a law was broken.
-    pub story: Vec<String>,
+    pub trace: Vec<String>,
 }
 
 impl Report {
@@ -62,7 +62,7 @@ impl Report {
             self.elections,
             self.faults,
             self.acknowledged,
-            self.refused,
+            self.rejected,
             self.skipped,
             self.installs,
             self.changes,
@@ -88,7 +88,7 @@ impl fmt::Display for Report {
             self.faults,
             self.elections,
             self.acknowledged,
-            self.refused,
+            self.rejected,
             self.skipped,
             self.applied,
             self.installs,
@@ -98,54 +98,57 @@ impl fmt::Display for Report {
 }
 
 /// Runs a seed, disturbed for so long, on a thread of its own, so that nothing of another run is left in it.
-pub fn run(seed: u64, disturbed: Duration, only: &[String]) -> Report {
+pub fn run(seed: u64, fault_duration: Duration, only: &[String]) -> Report {
     let only = only.to_vec();
     let running = std::thread::spawn(move || {
-        chance::decide_by(streams::of(seed, streams::MACHINE, 0));
-        simulate(seed, disturbed, &only)
+        chance::set_seed(streams::seed_for(seed, streams::MACHINE, 0));
+        simulate(seed, fault_duration, &only)
     });
     running.join().unwrap_or_else(|_| Report {
         seed,
-        broken: vec!["the simulation itself panicked".into()],
+        violations: vec!["the simulation itself panicked".into()],
         ..Report::default()
     })
 }
 
 /// In turn: static voters; a quorum that grows and loses disks; one that may shrink to any one controller.
-fn shape(seed: u64, chance: &SeededEntropy) -> Shape {
-    let one_of = |counts: [usize; 4]| counts[usize::try_from(chance.below(4)).expect("few")];
+fn topology(seed: u64, rng: &SeededEntropy) -> Topology {
+    let one_of = |counts: [usize; 4]| counts[usize::try_from(rng.below(4)).expect("few")];
     match seed % 3 {
-        0 => Shape::fixed(one_of([5, 3, 3, 3])),
-        turn => Shape {
-            founders: one_of([1, 1, 3, 5]),
-            kept: if turn == 1 { 3 } else { 0 },
-            ..Shape::fixed(5)
+        0 => Topology::fixed(one_of([5, 3, 3, 3])),
+        turn => Topology {
+            initial_voters: one_of([1, 1, 3, 5]),
+            permanent_voters: if turn == 1 { 3 } else { 0 },
+            ..Topology::fixed(5)
         },
     }
 }
 
-fn simulate(seed: u64, disturbed: Duration, only: &[String]) -> Report {
-    let network = SeededEntropy::new(streams::of(seed, streams::NETWORK, 0));
-    let world = World::new(seed, shape(seed, &network));
+fn simulate(seed: u64, fault_duration: Duration, only: &[String]) -> Report {
+    let network = SeededEntropy::new(streams::seed_for(seed, streams::NETWORK, 0));
+    let world = World::new(seed, topology(seed, &network));
     let (rng_seed, latency_max_ms) = (network.next_u64(), 2 + network.below(20));
-    let mut sim = machines(&world, rng_seed, 1..=latency_max_ms);
-    let mut faults = Faults::new(&world, only);
-    let died = disturb(&mut sim, &world, &mut faults, disturbed);
+    let mut sim = build_sim(&world, rng_seed, 1..=latency_max_ms);
+    let mut faults = FaultInjector::new(&world, only);
+    let died = run_with_faults(&mut sim, &world, &mut faults, fault_duration);
     let died = died.and_then(|()| {
         faults.heal(&mut sim);
         heal(&mut sim, &world, &faults)
     });
-    if let Err(why) = died {
-        world.note(Fact::Died { at: usize::MAX, why });
+    if let Err(reason) = died {
+        world.record(Observation::Crashed {
+            node: usize::MAX,
+            reason,
+        });
     }
-    world.look_at_logs();
+    world.observe_logs();
     let simulated = sim.elapsed();
     drop(sim);
-    judge(&world, simulated)
+    build_report(&world, simulated)
 }
 
 /// The controllers of a world on their machines, with messages that take so many milliseconds.
-pub fn machines<'a>(world: &Arc<World>, rng_seed: u64, latency_ms: RangeInclusive<u64>) -> Sim<'a> {
+pub fn build_sim<'a>(world: &Arc<World>, rng_seed: u64, latency_ms: RangeInclusive<u64>) -> Sim<'a> {
     let mut sim = Builder::new()
         .rng_seed(rng_seed)
         .simulation_duration(Duration::from_secs(3_600))
@@ -155,9 +158,9 @@ pub fn machines<'a>(world: &Arc<World>, rng_seed: u64, latency_ms: RangeInclusiv
         .tcp_capacity(65_536)
         .enable_random_order()
         .build();
-    for at in 0..world.sites.len() {
+    for node in 0..world.hosts.len() {
         let world = world.clone();
-        sim.host(name(at), move || process::run(world.clone(), at));
+        sim.host(name(node), move || process::run(world.clone(), node));
     }
     sim
 }
@@ -167,47 +170,52 @@ pub fn machines<'a>(world: &Arc<World>, rng_seed: u64, latency_ms: RangeInclusiv
 /// # Errors
 /// What died.
 pub fn step(sim: &mut Sim<'_>, world: &World) -> Result<(), String> {
-    world.now(sim.elapsed());
+    world.set_time(sim.elapsed());
     sim.step().map_err(|error| error.to_string())?;
-    world.look_at_votes();
+    world.observe_votes();
     Ok(())
 }
 
-fn disturb(sim: &mut Sim<'_>, world: &World, faults: &mut Faults<'_>, end: Duration) -> Result<(), String> {
+fn run_with_faults(
+    sim: &mut Sim<'_>,
+    world: &World,
+    faults: &mut FaultInjector<'_>,
+    end: Duration,
+) -> Result<(), String> {
     let mut steps: u64 = 0;
     while sim.elapsed() < end {
         step(sim, world)?;
         faults.step(sim);
         steps += 1;
-        if steps.is_multiple_of(LOOK_INTERVAL_STEPS) {
-            world.look_at_logs();
+        if steps.is_multiple_of(LOG_CHECK_INTERVAL_STEPS) {
+            world.observe_logs();
         }
     }
     Ok(())
 }
 
 /// Waits until everybody is at one offset and votes, and something new was acknowledged.
-fn heal(sim: &mut Sim<'_>, world: &Arc<World>, faults: &Faults<'_>) -> Result<(), String> {
-    let end = sim.elapsed() + HEALING_MAX;
+fn heal(sim: &mut Sim<'_>, world: &Arc<World>, faults: &FaultInjector<'_>) -> Result<(), String> {
+    let end = sim.elapsed() + HEALING_TIMEOUT;
     let started: Vec<Option<i64>> = ends(world);
     loop {
         step(sim, world)?;
         if sim.elapsed().subsec_millis() == 0 {
-            faults.invite();
+            faults.add_excluded_voters();
         }
         let ends = ends(world);
         let voters = voters(world);
         let newest = started.iter().max().copied().flatten();
         let is_new = ends.iter().all(|end| newest < *end && *end == ends[0]);
         if (is_new && voters == ends.len()) || end <= sim.elapsed() {
-            world.note(Fact::Healed { ends, voters });
+            world.record(Observation::Healed { ends, voters });
             return Ok(());
         }
     }
 }
 
 fn ends(world: &World) -> Vec<Option<i64>> {
-    world.sites.iter().map(|site| site.lock().shown.end).collect()
+    world.hosts.iter().map(|host| host.lock().status.end).collect()
 }
 
 /// Voters on the disks that are there, as the leader counts them.
@@ -215,43 +223,46 @@ fn voters(world: &World) -> usize {
     let Some(leader) = world.leader() else {
         return 0;
     };
-    let voters = world.sites[leader].lock().shown.voters.clone();
+    let voters = world.hosts[leader].lock().status.voters.clone();
     let present = world
-        .sites
+        .hosts
         .iter()
-        .filter(|site| voters.contains(&site.lock().directory));
+        .filter(|host| voters.contains(&host.lock().directory));
     present.count()
 }
 
-fn judge(world: &World, simulated: Duration) -> Report {
+fn build_report(world: &World, simulated: Duration) -> Report {
     let history = world.history();
-    let broken = broken(&history);
-    let skipped = Replayed::of(&history).map_or(0, |replayed| replayed.skipped);
+    let broken = violations(&history);
+    let skipped = Replayed::from_history(&history).map_or(0, |replayed| replayed.skipped);
     Report {
         seed: world.seed,
         digest: history.digest(),
-        controllers: world.sites.len(),
-        elections: history.count(|fact| matches!(fact, Fact::Led { .. })),
-        faults: history.count(|fact| matches!(fact, Fact::Fault(what) if !what.starts_with("over"))),
-        acknowledged: history.count(|fact| matches!(fact, Fact::Acknowledged { .. })),
-        refused: history.count(|fact| matches!(fact, Fact::Refused { .. })),
-        applied: history.count(|fact| matches!(fact, Fact::Applied { .. })),
+        controllers: world.hosts.len(),
+        elections: history.count(|observation| matches!(observation, Observation::BecameLeader { .. })),
+        faults: history.count(
+            |observation| matches!(observation, Observation::Fault(what) if !what.starts_with("over")),
+        ),
+        acknowledged: history.count(|observation| matches!(observation, Observation::Acknowledged { .. })),
+        rejected: history.count(|observation| matches!(observation, Observation::Rejected { .. })),
+        applied: history.count(|observation| matches!(observation, Observation::Applied { .. })),
         installs: world.installs.load(Ordering::Relaxed),
-        changes: history.count(|fact| matches!(fact, Fact::VotersChanged { .. })),
-        wipes: world.sites.iter().map(|site| site.lock().lost.len()).sum(),
+        changes: history.count(|observation| matches!(observation, Observation::VotersChanged { .. })),
+        wipes: world.hosts.iter().map(|host| host.lock().lost.len()).sum(),
         skipped,
         simulated,
-        story: story(&history),
-        broken,
+        trace: trace(&history),
+        violations: broken,
     }
 }
 
 /// The history as lines, without what only counts.
-fn story(history: &History) -> Vec<String> {
-    let told = history
-        .facts
+fn trace(history: &History) -> Vec<String> {
+    let committed_rx = history
+        .observations
         .iter()
-        .filter(|(_, fact)| !matches!(fact, Fact::Logged { .. }));
-    told.map(|(when, fact)| format!("{:>9.3} s  {fact:?}", when.as_secs_f64()))
+        .filter(|(_, observation)| !matches!(observation, Observation::LogObserved { .. }));
+    committed_rx
+        .map(|(when, observation)| format!("{:>9.3} s  {observation:?}", when.as_secs_f64()))
         .collect()
 }

@@ -9,70 +9,70 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use controller::quorum::drill::voters_in;
-use controller::quorum::log_backend::{Loaded, PURGED, VOTE};
+use controller::quorum::log_backend::{LoadedLog, PURGED, VOTE};
 use controller::quorum::mem_backend::MemMedium;
-use controller::quorum::{Contacts, Layout, Timing};
+use controller::quorum::{QuorumConfig, RaftTiming, StorageLayout};
 use controller_core::voters::wishes::VoterChange;
 use host::{Disk, SimDisk};
 use ids::ControllerId;
 use parking_lot::Mutex;
 use tokio::sync::mpsc::UnboundedSender;
 
-use crate::history::{At, Fact, History, Log};
+use crate::history::{History, Log, NodeIndex, Observation};
 use crate::net::PORT;
 
 /// How a quorum of the simulation keeps time, and how soon it forgets its log.
-pub const TIMING: Timing = Timing {
-    election_shortest: Duration::from_millis(150),
-    election_longest: Duration::from_millis(300),
+pub const TIMING: RaftTiming = RaftTiming {
+    election_timeout_min: Duration::from_millis(150),
+    election_timeout_max: Duration::from_millis(300),
     snapshot_bytes: 4 * 1024,
     snapshot_age: Some(Duration::from_secs(5)),
-    entries_kept: 20,
+    retained_entries: 20,
 };
 
 /// Something asked of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Order {
+pub enum NodeCommand {
     /// Hand the lead over, if it has it.
-    HandOver,
+    TransferLeadership,
     /// Take a snapshot.
     Snapshot,
     /// Stop in order, handing the lead over first, and start again.
-    Roll,
+    GracefulRestart,
     /// Stop without a word, and start again at once: a leader comes back as itself.
     RestartInPlace,
     /// Change the vote of a controller, if it leads.
-    Voter(VoterChange, At),
+    ChangeVoter(VoterChange, NodeIndex),
 }
 
 /// Which controllers there are.
 #[derive(Clone, Copy, Debug)]
-pub struct Shape {
+pub struct Topology {
     /// How many.
     pub controllers: usize,
     /// The first so many found the cluster. Where that is not all, everybody has bootstrap servers, and the last one does not
     /// join by itself.
-    pub founders: usize,
+    pub initial_voters: usize,
     /// The first so many are never removed.
-    pub kept: usize,
+    pub permanent_voters: usize,
     /// Whether a controller on a new disk is told of all the others, or as before of the founders alone.
-    pub is_told_anew: bool,
+    pub updates_bootstrap_servers: bool,
 }
 
-impl Shape {
+impl Topology {
     /// So many static voters.
-    pub fn fixed(controllers: usize) -> Shape {
-        Shape {
+    pub fn fixed(controllers: usize) -> Topology {
+        Topology {
             controllers,
-            founders: controllers,
-            kept: controllers,
-            is_told_anew: true,
+            initial_voters: controllers,
+            permanent_voters: controllers,
+            updates_bootstrap_servers: true,
         }
     }
 }
 
 /// The place of one controller.
-pub struct Site {
+pub struct Host {
     /// The log.
     pub medium: MemMedium,
     /// Floor and snapshots.
@@ -82,21 +82,21 @@ pub struct Site {
     /// The cluster that its disk belongs to.
     pub cluster_id: Option<String>,
     /// Disks that were taken away.
-    pub lost: Vec<Site>,
+    pub lost: Vec<Host>,
     /// Where its next process listens.
     pub port: u16,
     /// Processes that ran here.
-    pub lives: u32,
+    pub incarnations: u32,
     /// The way to the one that runs.
-    pub orders: Option<UnboundedSender<Order>>,
+    pub commands: Option<UnboundedSender<NodeCommand>>,
     /// What it says of itself.
-    pub shown: Shown,
+    pub status: NodeStatus,
     vote_seen: Option<(u64, u64, bool)>,
 }
 
 /// What a process says of itself.
 #[derive(Clone, Debug, Default)]
-pub struct Shown {
+pub struct NodeStatus {
     /// The term that it leads.
     pub leads: Option<u64>,
     /// The end of what it published.
@@ -107,7 +107,7 @@ pub struct Shown {
 
 /// A membership in the log.
 #[derive(Default)]
-pub struct Seated {
+pub struct AppliedMembership {
     position: u64,
     term: u64,
     /// The directories that have a vote.
@@ -119,11 +119,11 @@ pub struct World {
     /// The seed of the run.
     pub seed: u64,
     /// Which controllers there are.
-    pub shape: Shape,
+    pub topology: Topology,
     /// The last membership that anybody has applied.
-    pub seated: Mutex<Seated>,
+    pub membership: Mutex<AppliedMembership>,
     /// By controller.
-    pub sites: Vec<Mutex<Site>>,
+    pub hosts: Vec<Mutex<Host>>,
     history: Mutex<History>,
     now_ms: AtomicU64,
     /// Disk latency is multiplied by this, by controller.
@@ -133,34 +133,34 @@ pub struct World {
 }
 
 /// The id of a controller.
-pub fn id(at: At) -> i32 {
-    101 + i32::try_from(at).expect("few controllers")
+pub fn id(node: NodeIndex) -> i32 {
+    101 + i32::try_from(node).expect("few controllers")
 }
 
 /// Its name in the network.
-pub fn name(at: At) -> String {
-    format!("controller-{}", id(at))
+pub fn name(node: NodeIndex) -> String {
+    format!("controller-{}", id(node))
 }
 
-impl Site {
-    fn new(at: At, disks: usize) -> Site {
-        Site {
+impl Host {
+    fn new(node: NodeIndex, disks: usize) -> Host {
+        Host {
             medium: MemMedium::default(),
             disk: SimDisk::new(),
-            directory: format!("disk-{at}-{disks}"),
+            directory: format!("disk-{node}-{disks}"),
             cluster_id: None,
             lost: Vec::new(),
             port: PORT,
-            lives: 0,
-            orders: None,
-            shown: Shown::default(),
+            incarnations: 0,
+            commands: None,
+            status: NodeStatus::default(),
             vote_seen: None,
         }
     }
 
     /// Where its files are.
-    pub fn layout() -> Layout {
-        Layout::below(Path::new("/metadata"))
+    pub fn layout() -> StorageLayout {
+        StorageLayout::in_dir(Path::new("/metadata"))
     }
 
     /// Only what was synced is left.
@@ -170,8 +170,8 @@ impl Site {
     }
 
     /// An empty disk takes the place of this one.
-    pub fn lose_disk(&mut self, at: At) {
-        self.lost.push(Site::new(at, self.lost.len() + 1));
+    pub fn lose_disk(&mut self, node: NodeIndex) {
+        self.lost.push(Host::new(node, self.lost.len() + 1));
         self.swap_disks();
     }
 
@@ -191,13 +191,13 @@ impl Site {
     }
 
     /// The disks of this place that keep the entry of a position durably.
-    fn keeping(&self, position: u64, term: u64) -> Vec<String> {
+    fn durable_copies(&self, position: u64, term: u64) -> Vec<String> {
         let is_it = |bytes: &Bytes| number(bytes, 0) == Some(term);
         let disks = self
             .lost
             .iter()
             .chain([self])
-            .filter(|disk| disk.medium.keeps(position - 1, is_it));
+            .filter(|disk| disk.medium.is_durable(position - 1, is_it));
         disks.map(|disk| disk.directory.clone()).collect()
     }
 }
@@ -207,7 +207,7 @@ fn number(bytes: &Bytes, from: usize) -> Option<u64> {
     Some(u64::from_be_bytes(*eight))
 }
 
-fn log_of(loaded: &Loaded) -> Log {
+fn log_of(loaded: &LoadedLog) -> Log {
     let purged = loaded.meta(PURGED).and_then(|id| number(id, 8));
     let begin = purged.map_or(0, |index| index + 1);
     let entry = |(index, bytes): &(u64, Bytes)| {
@@ -223,13 +223,15 @@ fn log_of(loaded: &Loaded) -> Log {
 
 impl World {
     /// A world of so many controllers, none of which has ever run.
-    pub fn new(seed: u64, shape: Shape) -> Arc<World> {
-        let controllers = shape.controllers;
+    pub fn new(seed: u64, topology: Topology) -> Arc<World> {
+        let controllers = topology.controllers;
         Arc::new(World {
             seed,
-            shape,
-            seated: Mutex::default(),
-            sites: (0..controllers).map(|at| Mutex::new(Site::new(at, 0))).collect(),
+            topology,
+            membership: Mutex::default(),
+            hosts: (0..controllers)
+                .map(|node| Mutex::new(Host::new(node, 0)))
+                .collect(),
             history: Mutex::default(),
             now_ms: AtomicU64::new(0),
             slowness: (0..controllers).map(|_| AtomicU64::new(1)).collect(),
@@ -238,52 +240,57 @@ impl World {
     }
 
     /// What a controller that begins now is told. Those that run are not told when another moves.
-    pub fn contacts(&self, at: At) -> Contacts {
-        let address = |at: At| format!("{}:{}", name(at), self.sites[at].lock().port);
-        let Shape {
+    pub fn quorum_config(&self, node: NodeIndex) -> QuorumConfig {
+        let address = |node: NodeIndex| format!("{}:{}", name(node), self.hosts[node].lock().port);
+        let Topology {
             controllers,
-            founders,
+            initial_voters,
             ..
-        } = self.shape;
-        if founders == controllers {
-            let voters = (0..founders).map(|at| (ControllerId(id(at)), address(at)));
-            return Contacts::among(voters.collect(), ControllerId(id(at)));
+        } = self.topology;
+        if initial_voters == controllers {
+            let voters = (0..initial_voters).map(|node| (ControllerId(id(node)), address(node)));
+            return QuorumConfig::from_voters(voters.collect(), ControllerId(id(node)));
         }
-        let is_told_of_all = self.shape.is_told_anew && !self.seated.lock().voters.is_empty();
-        Contacts {
-            own: address(at),
-            servers: (0..if is_told_of_all { controllers } else { founders })
+        let is_told_of_all =
+            self.topology.updates_bootstrap_servers && !self.membership.lock().voters.is_empty();
+        QuorumConfig {
+            advertised_address: address(node),
+            bootstrap_servers: (0..if is_told_of_all {
+                controllers
+            } else {
+                initial_voters
+            })
                 .map(address)
                 .collect(),
-            auto_join: (founders..controllers - 1).contains(&at),
-            ..Contacts::default()
+            auto_join: (initial_voters..controllers - 1).contains(&node),
+            ..QuorumConfig::default()
         }
     }
 
     /// Has a process do something; false where there is none.
-    pub fn order(&self, at: At, order: Order) -> bool {
-        let orders = self.sites[at].lock().orders.clone();
-        orders.is_some_and(|orders| orders.send(order).is_ok())
+    pub fn send_command(&self, node: NodeIndex, command: NodeCommand) -> bool {
+        let commands = self.hosts[node].lock().commands.clone();
+        commands.is_some_and(|commands| commands.send(command).is_ok())
     }
 
     /// Whether the disk that is there now has a vote.
-    pub fn votes(&self, at: At) -> bool {
-        self.seated
+    pub fn is_voter(&self, node: NodeIndex) -> bool {
+        self.membership
             .lock()
             .voters
-            .contains(&self.sites[at].lock().directory)
+            .contains(&self.hosts[node].lock().directory)
     }
 
     /// Time goes on.
-    pub fn now(&self, elapsed: Duration) {
+    pub fn set_time(&self, elapsed: Duration) {
         let now_ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
         self.now_ms.store(now_ms, Ordering::Relaxed);
     }
 
     /// Notes what was seen.
-    pub fn note(&self, fact: Fact) {
+    pub fn record(&self, observation: Observation) {
         let now = Duration::from_millis(self.now_ms.load(Ordering::Relaxed));
-        self.history.lock().note(now, fact);
+        self.history.lock().record(now, observation);
     }
 
     /// What was seen so far, once nobody looks any more.
@@ -292,46 +299,46 @@ impl World {
     }
 
     /// The disks that would keep an entry if the power failed everywhere now.
-    fn keeping(&self, position: u64, term: u64) -> BTreeSet<String> {
-        self.sites
+    fn durable_copies(&self, position: u64, term: u64) -> BTreeSet<String> {
+        self.hosts
             .iter()
-            .flat_map(|site| site.lock().keeping(position, term))
+            .flat_map(|host| host.lock().durable_copies(position, term))
             .collect()
     }
 
     /// A controller applies an entry: how many voters keep it, and how many must, so that every majority has one of them. Of an
     /// even number that is half: the leader may already count with one voter more or less, before any disk knows.
-    pub fn applies(&self, position: u64, term: u64) -> (usize, usize) {
+    pub fn on_apply(&self, position: u64, term: u64) -> (usize, usize) {
         // A leader with a slow disk may commit what only its followers have written.
         let mut written = self
-            .sites
+            .hosts
             .iter()
-            .flat_map(|site| site.lock().medium.written().entries);
+            .flat_map(|host| host.lock().medium.written().entries);
         let entry = written.find(|(index, entry)| index + 1 == position && number(entry, 0) == Some(term));
         if let Some(voters) = entry.and_then(|(_, entry)| voters_in(&entry)) {
-            self.seat(position, term, voters);
+            self.apply_membership(position, term, voters);
         }
-        let voters = self.seated.lock().voters.clone();
+        let voters = self.membership.lock().voters.clone();
         (
-            (&voters & &self.keeping(position, term)).len(),
+            (&voters & &self.durable_copies(position, term)).len(),
             voters.len().div_ceil(2),
         )
     }
 
-    fn seat(&self, position: u64, term: u64, voters: BTreeSet<String>) {
-        let mut seated = self.seated.lock();
-        if position <= seated.position {
+    fn apply_membership(&self, position: u64, term: u64, voters: BTreeSet<String>) {
+        let mut membership = self.membership.lock();
+        if position <= membership.position {
             return;
         }
-        if 0 < seated.position && seated.voters != voters {
-            let added = &voters - &seated.voters;
-            self.note(Fact::VotersChanged {
-                behind: &added - &self.keeping(seated.position, seated.term),
-                removed: &seated.voters - &voters,
+        if 0 < membership.position && membership.voters != voters {
+            let added = &voters - &membership.voters;
+            self.record(Observation::VotersChanged {
+                behind: &added - &self.durable_copies(membership.position, membership.term),
+                removed: &membership.voters - &voters,
                 added,
             });
         }
-        *seated = Seated {
+        *membership = AppliedMembership {
             position,
             term,
             voters,
@@ -339,19 +346,19 @@ impl World {
     }
 
     /// Looks at every disk for votes that became durable.
-    pub fn look_at_votes(&self) {
-        for site in &self.sites {
-            let mut site = site.lock();
-            let vote = site
+    pub fn observe_votes(&self) {
+        for host in &self.hosts {
+            let mut host = host.lock();
+            let vote = host
                 .medium
                 .durable_meta(VOTE)
                 .and_then(|vote| Some((number(&vote, 0)?, number(&vote, 8)?, *vote.get(16)? != 0)));
-            if vote != site.vote_seen
+            if vote != host.vote_seen
                 && let Some((term, candidate, won)) = vote
             {
-                site.vote_seen = vote;
-                self.note(Fact::Voted {
-                    directory: site.directory.clone(),
+                host.vote_seen = vote;
+                self.record(Observation::Voted {
+                    directory: host.directory.clone(),
                     term,
                     candidate,
                     won,
@@ -361,29 +368,29 @@ impl World {
     }
 
     /// Looks at every log.
-    pub fn look_at_logs(&self) {
-        for (at, site) in self.sites.iter().enumerate() {
-            let log = site.lock().log();
-            self.note(Fact::Logged { at, log });
+    pub fn observe_logs(&self) {
+        for (node, host) in self.hosts.iter().enumerate() {
+            let log = host.lock().log();
+            self.record(Observation::LogObserved { node, log });
         }
     }
 
     /// The controller that says that it leads the newest term.
-    pub fn leader(&self) -> Option<At> {
-        let leads = |at: &At| self.sites[*at].lock().shown.leads;
-        (0..self.sites.len())
-            .filter(|at| leads(at).is_some())
+    pub fn leader(&self) -> Option<NodeIndex> {
+        let leads = |node: &NodeIndex| self.hosts[*node].lock().status.leads;
+        (0..self.hosts.len())
+            .filter(|node| leads(node).is_some())
             .max_by_key(leads)
     }
 
     /// The disk of a controller, as the product takes it.
-    pub fn disk(&self, at: At) -> Arc<dyn Disk> {
-        Arc::new(self.sites[at].lock().disk.clone())
+    pub fn disk(&self, node: NodeIndex) -> Arc<dyn Disk> {
+        Arc::new(self.hosts[node].lock().disk.clone())
     }
 
     /// Puts the cluster's id on the disk of a controller.
-    pub fn join(&self, at: At, cluster_id: &str) -> io::Result<()> {
-        self.sites[at].lock().cluster_id = Some(cluster_id.to_owned());
+    pub fn join(&self, node: NodeIndex, cluster_id: &str) -> io::Result<()> {
+        self.hosts[node].lock().cluster_id = Some(cluster_id.to_owned());
         Ok(())
     }
 }

@@ -5,47 +5,47 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::chance;
-use crate::history::Fact;
-use crate::simulation::{machines, step};
-use crate::site::{Shape, World};
+use crate::history::Observation;
+use crate::simulation::{build_sim, step};
+use crate::site::{Topology, World};
 
 /// The cluster is founded and has its leader by then.
-const SETTLED: Duration = Duration::from_secs(5);
+const WARM_UP: Duration = Duration::from_secs(5);
 /// What happens from then on is looked at for so long.
-const WATCHED: Duration = Duration::from_secs(20);
+const OBSERVATION_TIME: Duration = Duration::from_secs(20);
 
 /// What was seen once a leader was there.
 #[derive(Debug)]
-struct Seen {
+struct Counts {
     elections: usize,
     acknowledged: usize,
 }
 
 /// Three controllers that nobody hurts, with messages that take so many milliseconds; once they have a leader, the
 /// disks of the others are so many times slower.
-fn watch(seed: u64, latency_ms: RangeInclusive<u64>, slowness: u64) -> Seen {
-    chance::decide_by(seed);
-    let world = World::new(seed, Shape::fixed(3));
-    let mut sim = machines(&world, seed, latency_ms);
-    while sim.elapsed() < SETTLED {
+fn watch(seed: u64, latency_ms: RangeInclusive<u64>, slowness: u64) -> Counts {
+    chance::set_seed(seed);
+    let world = World::new(seed, Topology::fixed(3));
+    let mut sim = build_sim(&world, seed, latency_ms);
+    while sim.elapsed() < WARM_UP {
         step(&mut sim, &world).unwrap();
     }
     let leader = world.leader().expect("there is a leader");
-    for at in (0..3).filter(|at| *at != leader) {
-        world.slowness[at].store(slowness, Ordering::Relaxed);
+    for node in (0..3).filter(|node| *node != leader) {
+        world.slowness[node].store(slowness, Ordering::Relaxed);
     }
-    while sim.elapsed() < SETTLED + WATCHED {
+    while sim.elapsed() < WARM_UP + OBSERVATION_TIME {
         step(&mut sim, &world).unwrap();
     }
     drop(sim);
     let history = world.history();
-    let count = |is_it: fn(&Fact) -> bool| {
-        let later = history.facts.iter().filter(|(when, _)| SETTLED < *when);
-        later.filter(|(_, fact)| is_it(fact)).count()
+    let count = |is_it: fn(&Observation) -> bool| {
+        let later = history.observations.iter().filter(|(when, _)| WARM_UP < *when);
+        later.filter(|(_, observation)| is_it(observation)).count()
     };
-    Seen {
-        elections: count(|fact| matches!(fact, Fact::Led { .. })),
-        acknowledged: count(|fact| matches!(fact, Fact::Acknowledged { .. })),
+    Counts {
+        elections: count(|observation| matches!(observation, Observation::BecameLeader { .. })),
+        acknowledged: count(|observation| matches!(observation, Observation::Acknowledged { .. })),
     }
 }
 

@@ -14,7 +14,7 @@ pub const NETWORK: u64 = 4;
 pub const MACHINE: u64 = 5;
 
 /// The seed of a stream.
-pub fn of(seed: u64, concern: u64, number: u64) -> u64 {
+pub fn seed_for(seed: u64, concern: u64, number: u64) -> u64 {
     let mixed = SeededEntropy::new(seed).next_u64() ^ SeededEntropy::new(concern << 56 ^ number).next_u64();
     SeededEntropy::new(mixed).next_u64()
 }

@@ -2,28 +2,41 @@
 
 use std::collections::BTreeMap;
 
-use crate::history::{Fact, History};
+use crate::history::{History, Observation};
 
 pub fn check(history: &History) -> Result<(), String> {
     let mut ends = BTreeMap::new();
-    for fact in history.iter() {
-        match fact {
-            Fact::Began { at, life, position } => {
-                ends.insert((*at, *life), *position);
-            }
-            Fact::Applied {
-                at, life, position, ..
+    for observation in history.iter() {
+        match observation {
+            Observation::Started {
+                node,
+                incarnation,
+                position,
             } => {
-                let end = ends.entry((*at, *life)).or_insert(0);
+                ends.insert((*node, *incarnation), *position);
+            }
+            Observation::Applied {
+                node,
+                incarnation,
+                position,
+                ..
+            } => {
+                let end = ends.entry((*node, *incarnation)).or_insert(0);
                 if *position != *end + 1 {
-                    return Err(format!("{at}/{life} is told {position} after {end}"));
+                    return Err(format!("{node}/{incarnation} is told {position} after {end}"));
                 }
                 *end = *position;
             }
-            Fact::Replaced { at, life, position } => {
-                let end = ends.entry((*at, *life)).or_insert(0);
+            Observation::SnapshotInstalled {
+                node,
+                incarnation,
+                position,
+            } => {
+                let end = ends.entry((*node, *incarnation)).or_insert(0);
                 if *position <= *end {
-                    return Err(format!("{at}/{life} is put back from {end} to {position}"));
+                    return Err(format!(
+                        "{node}/{incarnation} is put back from {end} to {position}"
+                    ));
                 }
                 *end = *position;
             }
@@ -35,27 +48,27 @@ pub fn check(history: &History) -> Result<(), String> {
 
 #[test]
 fn a_gap_a_repetition_and_a_step_back_are_rejected() {
-    let applied = |position| Fact::Applied {
-        at: 0,
-        life: 3,
+    let applied = |position| Observation::Applied {
+        node: 0,
+        incarnation: 3,
         position,
         term: 1,
         batch: None,
         durable_on: 2,
         needed: 2,
     };
-    let began = Fact::Began {
-        at: 0,
-        life: 3,
+    let start = Observation::Started {
+        node: 0,
+        incarnation: 3,
         position: 5,
     };
-    let replaced = |position| Fact::Replaced {
-        at: 0,
-        life: 3,
+    let replaced = |position| Observation::SnapshotInstalled {
+        node: 0,
+        incarnation: 3,
         position,
     };
-    let after = |facts: &[Fact]| {
-        let all = std::iter::once(&began).chain(facts).cloned();
+    let after = |observations: &[Observation]| {
+        let all = std::iter::once(&start).chain(observations).cloned();
         check(&History::from_iter(all))
     };
     assert!(after(&[applied(6), replaced(9), applied(10)]).is_ok());

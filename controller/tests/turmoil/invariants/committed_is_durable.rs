@@ -2,25 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use crate::history::{Fact, History};
+use crate::history::{History, Observation};
 
 pub fn check(history: &History) -> Result<(), String> {
     let mut seen = BTreeSet::new();
-    for fact in history.iter() {
-        let Fact::Applied {
-            at,
+    for observation in history.iter() {
+        let Observation::Applied {
+            node,
             position,
             durable_on,
             needed,
             ..
-        } = fact
+        } = observation
         else {
             continue;
         };
         // Later, disks may have been lost.
         if seen.insert(*position) && durable_on < needed {
             return Err(format!(
-                "{at} applies {position}, which is durable on {durable_on} disks only, and {needed} are needed"
+                "{node} applies {position}, which is durable on {durable_on} disks only, and {needed} are needed"
             ));
         }
     }
@@ -29,9 +29,9 @@ pub fn check(history: &History) -> Result<(), String> {
 
 #[test]
 fn an_entry_on_a_minority_of_disks_is_rejected() {
-    let applied = |position, durable_on| Fact::Applied {
-        at: 0,
-        life: 0,
+    let applied = |position, durable_on| Observation::Applied {
+        node: 0,
+        incarnation: 0,
         position,
         term: 1,
         batch: None,

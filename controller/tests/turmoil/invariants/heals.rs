@@ -1,10 +1,10 @@
 //! When nothing is disturbed any more, the quorum works again: everybody is at one offset and has a vote.
 
-use crate::history::{Fact, History};
+use crate::history::{History, Observation};
 
 pub fn check(history: &History) -> Result<(), String> {
-    let healed = history.iter().find_map(|fact| match fact {
-        Fact::Healed { ends, voters } => Some((ends, *voters)),
+    let healed = history.iter().find_map(|observation| match observation {
+        Observation::Healed { ends, voters } => Some((ends, *voters)),
         _ => None,
     });
     let Some((ends, voters)) = healed else {
@@ -23,7 +23,7 @@ pub fn check(history: &History) -> Result<(), String> {
 #[test]
 fn a_controller_that_stays_behind_and_one_without_a_vote_are_rejected() {
     let healed = |ends: &[Option<i64>], voters| {
-        check(&History::from_iter([Fact::Healed {
+        check(&History::from_iter([Observation::Healed {
             ends: ends.to_vec(),
             voters,
         }]))

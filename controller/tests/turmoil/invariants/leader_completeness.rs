@@ -2,28 +2,28 @@
 
 use std::collections::BTreeMap;
 
-use crate::history::{Fact, History, Log};
+use crate::history::{History, Log, Observation};
 
 pub fn check(history: &History) -> Result<(), String> {
     let mut committed: BTreeMap<u64, u64> = BTreeMap::new();
-    for fact in history.iter() {
-        match fact {
-            Fact::Applied { position, term, .. } => {
+    for observation in history.iter() {
+        match observation {
+            Observation::Applied { position, term, .. } => {
                 committed.insert(position - 1, *term);
             }
-            Fact::Led { at, term, log } => has_all(*at, *term, log, &committed)?,
+            Observation::BecameLeader { node, term, log } => has_all(*node, *term, log, &committed)?,
             _ => {}
         }
     }
     Ok(())
 }
 
-fn has_all(at: usize, led: u64, log: &Log, committed: &BTreeMap<u64, u64>) -> Result<(), String> {
+fn has_all(node: usize, led: u64, log: &Log, committed: &BTreeMap<u64, u64>) -> Result<(), String> {
     for (index, term) in committed.range(log.begin..) {
-        let held = log.entries.get(index).map(|(term, _)| term);
-        if *term < led && held != Some(term) {
+        let current = log.entries.get(index).map(|(term, _)| term);
+        if *term < led && current != Some(term) {
             return Err(format!(
-                "{at} leads term {led} with {held:?} at index {index}, where term {term} is committed"
+                "{node} leads term {led} with {current:?} at index {index}, where term {term} is committed"
             ));
         }
     }
@@ -32,17 +32,17 @@ fn has_all(at: usize, led: u64, log: &Log, committed: &BTreeMap<u64, u64>) -> Re
 
 #[test]
 fn a_leader_without_a_committed_entry_is_rejected() {
-    let applied = Fact::Applied {
-        at: 0,
-        life: 0,
+    let applied = Observation::Applied {
+        node: 0,
+        incarnation: 0,
         position: 4,
         term: 1,
         batch: None,
         durable_on: 2,
         needed: 2,
     };
-    let led = |begin, entries: &[(u64, u64)]| Fact::Led {
-        at: 1,
+    let led = |begin, entries: &[(u64, u64)]| Observation::BecameLeader {
+        node: 1,
         term: 2,
         log: Log {
             begin,

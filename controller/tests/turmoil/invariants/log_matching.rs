@@ -4,15 +4,15 @@
 use std::collections::BTreeMap;
 
 use super::replayed::checksum;
-use crate::history::{Entry, Fact, History, Log};
+use crate::history::{Entry, History, Log, Observation};
 
 pub fn check(history: &History) -> Result<(), String> {
     let mut applied: BTreeMap<u64, Entry> = BTreeMap::new();
     let mut by_term: BTreeMap<(u64, u64), (u32, Option<Entry>)> = BTreeMap::new();
-    for fact in history.iter() {
-        match fact {
-            Fact::Applied {
-                at,
+    for observation in history.iter() {
+        match observation {
+            Observation::Applied {
+                node,
                 position,
                 term,
                 batch,
@@ -22,11 +22,13 @@ pub fn check(history: &History) -> Result<(), String> {
                 let first = *applied.entry(*position).or_insert(entry);
                 if first != entry {
                     return Err(format!(
-                        "{at} applies {entry:?} at {position}, where {first:?} was applied"
+                        "{node} applies {entry:?} at {position}, where {first:?} was applied"
                     ));
                 }
             }
-            Fact::Led { at, log, .. } | Fact::Logged { at, log } => matches(*at, log, &mut by_term)?,
+            Observation::BecameLeader { node, log, .. } | Observation::LogObserved { node, log } => {
+                matches(*node, log, &mut by_term)?
+            }
             _ => {}
         }
     }
@@ -35,7 +37,7 @@ pub fn check(history: &History) -> Result<(), String> {
 
 /// Each entry of a term has the same content and the same entry before it wherever it is: so whole prefixes match.
 fn matches(
-    at: usize,
+    node: usize,
     log: &Log,
     seen: &mut BTreeMap<(u64, u64), (u32, Option<Entry>)>,
 ) -> Result<(), String> {
@@ -45,14 +47,14 @@ fn matches(
         let first = seen.entry((*index, term)).or_insert((content, before));
         if first.0 != content {
             return Err(format!(
-                "{at} has another entry {index} of term {term} than was seen"
+                "{node} has another entry {index} of term {term} than was seen"
             ));
         }
         // The entry before the first one of a log is in a snapshot.
         match (first.1, before) {
             (Some(one), Some(other)) if one != other => {
                 return Err(format!(
-                    "{at} has {other:?} before entry {index} of term {term}, not {one:?}"
+                    "{node} has {other:?} before entry {index} of term {term}, not {one:?}"
                 ));
             }
             (None, Some(known)) => first.1 = Some(known),
@@ -64,12 +66,12 @@ fn matches(
 }
 
 #[cfg(test)]
-fn logged(at: usize, entries: &[(u64, Entry)]) -> Fact {
+fn logged(node: usize, entries: &[(u64, Entry)]) -> Observation {
     let log = Log {
         begin: 0,
         entries: entries.iter().copied().collect(),
     };
-    Fact::Logged { at, log }
+    Observation::LogObserved { node, log }
 }
 
 #[test]
@@ -95,9 +97,9 @@ fn another_content_and_another_past_are_rejected() {
 
 #[test]
 fn two_entries_applied_at_one_position_are_rejected() {
-    let applied = |at, term| Fact::Applied {
-        at,
-        life: 0,
+    let applied = |node, term| Observation::Applied {
+        node,
+        incarnation: 0,
         position: 4,
         term,
         batch: None,

@@ -20,10 +20,10 @@ use crate::history::History;
 
 pub use replayed::{Replayed, digest};
 
-type Law = fn(&History) -> Result<(), String>;
+type Invariant = fn(&History) -> Result<(), String>;
 
 /// Every law, by name.
-pub const LAWS: &[(&str, Law)] = &[
+pub const INVARIANTS: &[(&str, Invariant)] = &[
     ("one leader a term", one_leader_a_term::check),
     ("one vote a term", one_vote_a_term::check),
     ("log matching", log_matching::check),
@@ -39,10 +39,10 @@ pub const LAWS: &[(&str, Law)] = &[
 ];
 
 /// The laws that a history breaks, and how.
-pub fn broken(history: &History) -> Vec<String> {
-    let judged = LAWS.iter().filter_map(|(name, law)| {
-        let why = law(history).err()?;
-        Some(format!("{name}: {why}"))
+pub fn violations(history: &History) -> Vec<String> {
+    let checked = INVARIANTS.iter().filter_map(|(name, invariant)| {
+        let reason = invariant(history).err()?;
+        Some(format!("{name}: {reason}"))
     });
-    judged.collect()
+    checked.collect()
 }

@@ -2,23 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use crate::history::{Fact, History};
+use crate::history::{History, Observation};
 
 pub fn check(history: &History) -> Result<(), String> {
     let mut ends = BTreeMap::new();
-    for fact in history.iter() {
-        let Fact::Published {
-            at,
-            life,
+    for observation in history.iter() {
+        let Observation::Published {
+            node,
+            incarnation,
             next_offset,
             ..
-        } = fact
+        } = observation
         else {
             continue;
         };
-        let before = ends.insert((*at, *life), *next_offset);
+        let before = ends.insert((*node, *incarnation), *next_offset);
         if before.is_some_and(|before| *next_offset < before) {
-            return Err(format!("{at}/{life} publishes {next_offset} after {before:?}"));
+            return Err(format!(
+                "{node}/{incarnation} publishes {next_offset} after {before:?}"
+            ));
         }
     }
     Ok(())
@@ -26,9 +28,9 @@ pub fn check(history: &History) -> Result<(), String> {
 
 #[test]
 fn an_older_state_is_rejected() {
-    let published = |life, next_offset| Fact::Published {
-        at: 1,
-        life,
+    let published = |incarnation, next_offset| Observation::Published {
+        node: 1,
+        incarnation,
         next_offset,
         digest: 0,
     };

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use crate::history::{Fact, History};
+use crate::history::{History, Observation};
 
 pub fn check(history: &History) -> Result<(), String> {
     let mut leaders = BTreeMap::new();
-    for fact in history.iter() {
-        let Fact::Led { at, term, .. } = fact else {
+    for observation in history.iter() {
+        let Observation::BecameLeader { node, term, .. } = observation else {
             continue;
         };
-        let first = leaders.entry(*term).or_insert(*at);
-        if first != at {
-            return Err(format!("{first} and {at} both lead term {term}"));
+        let first = leaders.entry(*term).or_insert(*node);
+        if first != node {
+            return Err(format!("{first} and {node} both lead term {term}"));
         }
     }
     Ok(())
@@ -20,8 +20,8 @@ pub fn check(history: &History) -> Result<(), String> {
 
 #[test]
 fn two_leaders_of_one_term_are_rejected() {
-    let led = |at, term| Fact::Led {
-        at,
+    let led = |node, term| Observation::BecameLeader {
+        node,
         term,
         log: Default::default(),
     };

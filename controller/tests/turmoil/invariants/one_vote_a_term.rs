@@ -4,21 +4,21 @@
 
 use std::collections::BTreeMap;
 
-use crate::history::{Fact, History};
+use crate::history::{History, Observation};
 
 pub fn check(history: &History) -> Result<(), String> {
-    let mut held: BTreeMap<&str, (u64, bool, u64)> = BTreeMap::new();
-    for fact in history.iter() {
-        let Fact::Voted {
+    let mut current: BTreeMap<&str, (u64, bool, u64)> = BTreeMap::new();
+    for observation in history.iter() {
+        let Observation::Voted {
             directory,
             term,
             candidate,
             won,
-        } = fact
+        } = observation
         else {
             continue;
         };
-        if let Some((older, followed, other)) = held.insert(directory, (*term, *won, *candidate))
+        if let Some((older, followed, other)) = current.insert(directory, (*term, *won, *candidate))
             && ((*term, *won) < (older, followed)
                 || (*term, *won) == (older, followed) && other != *candidate)
         {
@@ -32,13 +32,13 @@ pub fn check(history: &History) -> Result<(), String> {
 
 #[test]
 fn a_second_vote_in_a_term_and_an_older_vote_are_rejected() {
-    let voted = |term, candidate, won| Fact::Voted {
+    let voted = |term, candidate, won| Observation::Voted {
         directory: "disk".into(),
         term,
         candidate,
         won,
     };
-    let after = |facts: &[Fact]| check(&facts.iter().cloned().collect());
+    let after = |observations: &[Observation]| check(&observations.iter().cloned().collect());
     assert!(after(&[voted(1, 7, false), voted(1, 8, true), voted(2, 8, false)]).is_ok());
     assert!(after(&[voted(1, 7, false), voted(1, 8, false)]).is_err());
     assert!(after(&[voted(1, 7, true), voted(1, 7, false)]).is_err());

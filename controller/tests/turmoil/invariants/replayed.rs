@@ -10,7 +10,7 @@ use metadata::image::Image;
 use metadata::record::Record;
 use metadata::replay::ReplayOutcome;
 
-use crate::history::{Fact, History};
+use crate::history::{History, Observation};
 
 /// A checksum of what an entry carries.
 pub fn checksum(batch: Option<&Bytes>) -> u32 {
@@ -20,8 +20,8 @@ pub fn checksum(batch: Option<&Bytes>) -> u32 {
 /// A checksum of an image.
 pub fn digest(image: &Image) -> u32 {
     let position = [image.next_offset.0.to_be_bytes(), image.last_term.0.to_be_bytes()].concat();
-    snapshot_records(image).fold(crc32c::crc32c(&position), |so_far, record| {
-        crc32c::crc32c_append(so_far, &record.encode())
+    snapshot_records(image).fold(crc32c::crc32c(&position), |accumulated, record| {
+        crc32c::crc32c_append(accumulated, &record.encode())
     })
 }
 
@@ -38,15 +38,15 @@ pub struct Replayed {
 
 impl Replayed {
     /// Replays what was applied anywhere, by position.
-    pub fn of(history: &History) -> Result<Replayed, String> {
+    pub fn from_history(history: &History) -> Result<Replayed, String> {
         let mut log = BTreeMap::new();
-        for fact in history.iter() {
-            if let Fact::Applied {
+        for observation in history.iter() {
+            if let Observation::Applied {
                 position,
                 term,
                 batch,
                 ..
-            } = fact
+            } = observation
             {
                 log.insert(*position, (*term, batch.clone()));
             }
@@ -64,8 +64,8 @@ impl Replayed {
     }
 
     fn apply(&mut self, image: &mut Image, batch: &MetadataBatch, term: Term) -> Result<(), String> {
-        let application = image.apply(batch, term).map_err(|error| error.to_string())?;
-        if application != ReplayOutcome::Applied {
+        let replay_outcome = image.apply(batch, term).map_err(|error| error.to_string())?;
+        if replay_outcome != ReplayOutcome::Applied {
             self.skipped += 1;
             return Ok(());
         }
@@ -99,10 +99,10 @@ pub fn block(image: &mut Image) -> Bytes {
 
 /// As an entry that was applied.
 #[cfg(test)]
-pub fn applied(position: u64, batch: Bytes) -> Fact {
-    Fact::Applied {
-        at: 0,
-        life: 0,
+pub fn applied(position: u64, batch: Bytes) -> Observation {
+    Observation::Applied {
+        node: 0,
+        incarnation: 0,
         position,
         term: 1,
         batch: Some(batch),

@@ -2,24 +2,24 @@
 //! refused proposals and batches that are skipped.
 
 use super::replayed::Replayed;
-use crate::history::{Fact, History};
+use crate::history::{History, Observation};
 
 pub fn check(history: &History) -> Result<(), String> {
-    let replayed = Replayed::of(history)?;
-    for fact in history.iter() {
-        let Fact::Published {
-            at,
-            life,
+    let replayed = Replayed::from_history(history)?;
+    for observation in history.iter() {
+        let Observation::Published {
+            node,
+            incarnation,
             next_offset,
             digest,
-        } = fact
+        } = observation
         else {
             continue;
         };
         // Before the first batch there is nothing to compare.
         if *next_offset != 0 && replayed.digests.get(next_offset) != Some(digest) {
             return Err(format!(
-                "{at}/{life} shows another image at offset {next_offset} than its log gives"
+                "{node}/{incarnation} shows another image at offset {next_offset} than its log gives"
             ));
         }
     }
@@ -31,9 +31,9 @@ fn an_image_that_the_log_does_not_give_is_rejected() {
     use super::replayed::{applied, block, digest};
     let mut image = metadata::image::Image::default();
     let entry = applied(1, block(&mut image));
-    let published = |digest| Fact::Published {
-        at: 1,
-        life: 0,
+    let published = |digest| Observation::Published {
+        node: 1,
+        incarnation: 0,
         next_offset: 1,
         digest,
     };

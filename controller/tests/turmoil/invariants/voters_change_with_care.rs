@@ -1,14 +1,14 @@
 //! Voters change one at a time (R5.14), and nobody gets a vote before it has caught up (R5.12).
 
-use crate::history::{Fact, History};
+use crate::history::{History, Observation};
 
 pub fn check(history: &History) -> Result<(), String> {
-    for fact in history.iter() {
-        match fact {
-            Fact::VotersChanged { added, removed, .. } if 1 < added.len() + removed.len() => {
-                return Err(format!("several at once: {fact:?}"));
+    for observation in history.iter() {
+        match observation {
+            Observation::VotersChanged { added, removed, .. } if 1 < added.len() + removed.len() => {
+                return Err(format!("several at once: {observation:?}"));
             }
-            Fact::VotersChanged { behind, .. } if !behind.is_empty() => {
+            Observation::VotersChanged { behind, .. } if !behind.is_empty() => {
                 return Err(format!("a vote without the log: {behind:?}"));
             }
             _ => {}
@@ -21,7 +21,7 @@ pub fn check(history: &History) -> Result<(), String> {
 fn an_exchange_in_one_step_and_a_newcomer_that_is_behind_are_rejected() {
     let holds = |lists: [&str; 3]| {
         let [added, removed, behind] = lists.map(|list| list.chars().map(String::from).collect());
-        check(&History::from_iter([Fact::VotersChanged {
+        check(&History::from_iter([Observation::VotersChanged {
             added,
             removed,
             behind,
