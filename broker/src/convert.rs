@@ -50,14 +50,14 @@ pub fn guarded(guard: Guard) -> InTransaction {
 
 /// A marker as the log takes it, with this time in ms since 1970.
 pub fn marker_to_log(marker: Marker, wall_ms: i64) -> (Batch, InTransaction) {
-    let written = wire::batch::Marker {
+    let written = wire::batch::EndTxnMarker {
         producer_id: marker.producer.id.0,
         producer_epoch: marker.producer.epoch,
-        commits: marker.decision == Decision::Commit,
+        committed: marker.decision == Decision::Commit,
         coordinator_epoch: marker.coordinator_epoch.0,
     };
     (
-        written.batch(wall_ms),
+        written.to_batch(wall_ms),
         InTransaction::Marker(epochs(marker.version)),
     )
 }

@@ -8,7 +8,7 @@ use partition_log::{
     LeaderAppend, Log, LogConfig, Origin, ProducerEpoch,
 };
 use support::*;
-use wire::batch::{BatchBuilder, Marker, ProducerState};
+use wire::batch::{BatchBuilder, EndTxnMarker, ProducerState};
 use wire::codec::Codec;
 
 const ID: i64 = 7;
@@ -73,10 +73,10 @@ fn mark(
     coordinator_epoch: i32,
     epochs: Epochs,
 ) -> Result<Appended, AppendError> {
-    let marker = Marker {
+    let marker = EndTxnMarker {
         producer_id: ID,
         producer_epoch,
-        commits: true,
+        committed: true,
         coordinator_epoch,
     };
     let append = LeaderAppend {
@@ -85,7 +85,7 @@ fn mark(
     };
     log.append_as_leader(
         Some(InTransaction::Marker(epochs)),
-        &marker.batch(NOW.0 - 1),
+        &marker.to_batch(NOW.0 - 1),
         append,
     )
 }

@@ -4,7 +4,7 @@
 mod ledger;
 mod support;
 
-use ledger::peak_of;
+use ledger::measure_peak;
 use partition_log::{AppendRefusal, LogConfig, StoredCompression};
 use support::*;
 use wire::batch::{Batch, BatchBuilder};
@@ -36,12 +36,12 @@ fn a_batch_that_swells_is_appended_and_searched_in_little_memory() {
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let (_disk, mut log) = fresh(config());
         let batch = swelling(codec);
-        let (appended, peak) = peak_of(|| append(&mut log, &batch));
+        let (appended, peak) = measure_peak(|| append(&mut log, &batch));
         assert_eq!(appended.last.0, 2, "{codec}");
         assert!(peak < LITTLE, "{codec}: {peak} bytes to append it");
 
         let view = log.view();
-        let (found, peak) = peak_of(|| view.offset_for_timestamp(NOW.0 + 2, log.log_end()).unwrap());
+        let (found, peak) = measure_peak(|| view.offset_for_timestamp(NOW.0 + 2, log.log_end()).unwrap());
         assert_eq!(found.unwrap().offset.0, 2, "{codec}");
         assert!(peak < LITTLE, "{codec}: {peak} bytes to search it");
     }
@@ -59,7 +59,7 @@ fn a_batch_that_swells_is_compressed_anew_in_little_memory() {
             compression,
             ..config()
         });
-        let (appended, peak) = peak_of(|| append(&mut log, &batch));
+        let (appended, peak) = measure_peak(|| append(&mut log, &batch));
         assert_eq!(appended.last.0, 2, "{compression:?}");
         // What was compressed so far grows by doubling, and the disk of the test is memory too.
         assert!(peak < 2 * LITTLE, "{compression:?}: {peak} bytes");
@@ -74,7 +74,7 @@ fn what_is_too_large_without_its_compression_is_refused_with_its_size() {
     };
     let (_disk, mut log) = fresh(config);
     let batch = swelling(Codec::Gzip);
-    let (refused, peak) = peak_of(|| log.append_as_leader(None, &batch, by_leader(0)));
+    let (refused, peak) = measure_peak(|| log.append_as_leader(None, &batch, by_leader(0)));
     let AppendRefusal::BatchTooLarge { size_bytes, .. } = refusal(refused) else {
         panic!("another refusal");
     };

@@ -9,7 +9,7 @@ use partition_log::{
     StoredCompression, TimestampKind, check_payload,
 };
 use support::*;
-use wire::batch::{Batch, BatchBuilder, BatchHeader, HEADER_SIZE, TimestampType, seal};
+use wire::batch::{Batch, BatchBuilder, BatchHeader, HEADER_SIZE, TimestampType, update_checksum};
 use wire::codec::Codec;
 
 /// The batch with another header, its checksum made to fit.
@@ -17,7 +17,7 @@ fn with_header(batch: &Batch, change: impl FnOnce(&mut BatchHeader)) -> Batch {
     let mut header = batch.header;
     change(&mut header);
     let mut bytes = [&header.to_bytes()[..], &batch.bytes[HEADER_SIZE..]].concat();
-    seal(&mut bytes);
+    update_checksum(&mut bytes);
     Batch::parse(&Bytes::from(bytes)).unwrap()
 }
 

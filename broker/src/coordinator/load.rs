@@ -14,7 +14,7 @@ use ids::{LeaderEpoch, Offset, ProducerId};
 use partition_log::{FirstBatch, LogFault, ReadError, ReadView};
 use tokio::sync::Notify;
 use tracing::{debug, error, info, warn};
-use wire::batch::{Batch, Batches, Marker};
+use wire::batch::{Batch, Batches, EndTxnMarker};
 
 use super::codec;
 use super::event::{Report, WayBack};
@@ -132,8 +132,8 @@ fn replay(shard: &mut Shard, kind: Kind, batch: &Batch, from: Offset) -> Result<
     // The log is read as it lies: what the disk has damaged since must not count as somebody's offset.
     batch.check().map_err(|error| unreadable(error.to_string()))?;
     let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
-    if let Some(marker) = Marker::of(batch) {
-        shard.replay_marker(producer, Decision::of(marker.commits));
+    if let Some(marker) = EndTxnMarker::from_batch(batch) {
+        shard.replay_marker(producer, Decision::of(marker.committed));
     }
     // Compaction may leave a header alone, which still names the codec that its records had.
     if batch.header.record_count == 0 || attributes.is_control() {

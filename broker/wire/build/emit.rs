@@ -77,7 +77,7 @@ fn module(out: &mut String, api: &Api) {
             side.to_lowercase(),
             versions_text(message.versions)
         );
-        structure(out, &top, &doc, &message.fields, message);
+        emit_struct(out, &top, &doc, &message.fields, message);
         let _ = writeln!(
             out,
             "impl Message for {top} {{\n const NAME: &'static str = \"{top}\";\n\
@@ -96,7 +96,7 @@ fn module(out: &mut String, api: &Api) {
         out.push_str("}\n");
         for nested in &message.defined {
             let doc = format!("A part of [`{top}`].");
-            structure(out, nested, &doc, &message.structs[nested], message);
+            emit_struct(out, nested, &doc, &message.structs[nested], message);
         }
     }
     let _ = writeln!(
@@ -107,7 +107,7 @@ fn module(out: &mut String, api: &Api) {
 }
 
 /// A struct with what reads and writes it.
-pub fn structure(out: &mut String, name: &str, doc: &str, fields: &[Field], message: &Message) {
+pub fn emit_struct(out: &mut String, name: &str, doc: &str, fields: &[Field], message: &Message) {
     let own_defaults = fields.iter().any(|field| values::default(field).is_some());
     let derive = if own_defaults { "" } else { ", Default" };
     let _ = writeln!(
@@ -151,7 +151,7 @@ fn read(out: &mut String, fields: &[Field], message: &Message) {
             names::field(&field.name),
             values::read(field, message)
         );
-        guarded(out, values::condition(field.versions, message.versions), &assign);
+        emit_guarded(out, values::condition(field.versions, message.versions), &assign);
     }
     let mut arms = String::new();
     for field in fields {
@@ -184,7 +184,7 @@ fn write(out: &mut String, fields: &[Field], message: &Message) {
     let _ = writeln!(out, "let flex = {};", flexible(message));
     for field in fields.iter().filter(|field| field.tag.is_none()) {
         let statement = format!("{};", values::write(field, message));
-        guarded(
+        emit_guarded(
             out,
             values::condition(field.versions, message.versions),
             &statement,
@@ -220,7 +220,7 @@ fn write_tagged(out: &mut String, fields: &[Field], message: &Message) {
     out.push_str("}\n");
 }
 
-fn guarded(out: &mut String, condition: Option<String>, statement: &str) {
+fn emit_guarded(out: &mut String, condition: Option<String>, statement: &str) {
     let _ = match condition {
         Some(condition) => writeln!(out, "if {condition} {{ {statement} }}"),
         None => writeln!(out, "{statement}"),

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use crate::emit::{structure, versions_text};
+use crate::emit::{emit_struct, versions_text};
 use crate::names;
 use crate::schema::{Message, RecordKind};
 
@@ -31,7 +31,7 @@ pub fn records(kinds: &[RecordKind]) -> String {
 
 fn part(out: &mut String, name: &str, message: &Message) {
     let doc = format!("A part of a record, {}.", versions_text(message.versions));
-    structure(out, name, &doc, &message.fields, message);
+    emit_struct(out, name, &doc, &message.fields, message);
     let _ = writeln!(
         out,
         "impl RecordPart for {name} {{\n const NAME: &'static str = \"{name}\";\n\
@@ -42,6 +42,6 @@ fn part(out: &mut String, name: &str, message: &Message) {
     );
     for nested in &message.defined {
         let doc = format!("A part of [`{name}`].");
-        structure(out, nested, &doc, &message.structs[nested], message);
+        emit_struct(out, nested, &doc, &message.structs[nested], message);
     }
 }

@@ -106,7 +106,7 @@ pub fn parse_record(text: &str) -> Result<RecordKind, String> {
 }
 
 fn parse_pair(text: &str, what: &str, sides: [&str; 2]) -> Result<(String, i16, [Message; 2]), String> {
-    let mut lines = Lines::of(text);
+    let mut lines = Lines::new(text);
     let head = lines.take().ok_or("an empty file")?;
     let (name, number) = match head.words.as_slice() {
         [word, name, number] if *word == what => (
@@ -141,7 +141,7 @@ impl Line<'_> {
 }
 
 impl<'a> Lines<'a> {
-    fn of(text: &'a str) -> Self {
+    fn new(text: &'a str) -> Self {
         let lines: Vec<Line<'a>> = text
             .lines()
             .enumerate()

@@ -54,13 +54,13 @@ pub fn default(field: &Field) -> Option<String> {
 
 /// Whether the field holds something else than its default: a tagged field is only then written.
 pub fn differs_from_default(field: &Field) -> String {
-    let place = format!("self.{}", names::field(&field.name));
+    let expr = format!("self.{}", names::field(&field.name));
     match (default(field), is_option(field)) {
-        (None, true) => format!("{place}.is_some()"),
-        (None, false) if field.array => format!("!{place}.is_empty()"),
-        (None, false) if field.item == Item::Bool => place,
-        (None, false) => format!("{place} != Default::default()"),
-        (Some(value), _) => format!("{place} != {value}"),
+        (None, true) => format!("{expr}.is_some()"),
+        (None, false) if field.array => format!("!{expr}.is_empty()"),
+        (None, false) if field.item == Item::Bool => expr,
+        (None, false) => format!("{expr} != Default::default()"),
+        (Some(value), _) => format!("{expr} != {value}"),
     }
 }
 
@@ -121,36 +121,36 @@ fn read_item(item: &Item, name: &str) -> String {
 /// Writes the field to `w`.
 pub fn write(field: &Field, message: &Message) -> String {
     let name = &field.name;
-    let place = format!("self.{}", names::field(name));
+    let expr = format!("self.{}", names::field(name));
     let null = null_condition(field, message);
     if field.array {
-        let item = write_item(&field.item, name, "item", Place::Borrowed);
+        let item = write_item(&field.item, name, "item", Ownership::Borrowed);
         return match null {
-            Some(null) => format!("w.array_or_null(\"{name}\", flex, {null}, &{place}, |w, item| {item})"),
-            None => format!("w.array(\"{name}\", flex, &{place}, |w, item| {item})"),
+            Some(null) => format!("w.array_or_null(\"{name}\", flex, {null}, &{expr}, |w, item| {item})"),
+            None => format!("w.array(\"{name}\", flex, &{expr}, |w, item| {item})"),
         };
     }
     match (&field.item, null) {
-        (Item::String, Some(null)) => format!("w.string_or_null(\"{name}\", flex, {null}, &{place})"),
+        (Item::String, Some(null)) => format!("w.string_or_null(\"{name}\", flex, {null}, &{expr})"),
         (Item::Struct(_), Some(null)) => {
-            format!("w.struct_or_null(\"{name}\", {null}, &{place}, |w, item| item.write(v, w))")
+            format!("w.struct_or_null(\"{name}\", {null}, &{expr}, |w, item| item.write(v, w))")
         }
-        (item, _) => write_item(item, name, &place, Place::Owned),
+        (item, _) => write_item(item, name, &expr, Ownership::Owned),
     }
 }
 
 /// Whether a place expression is the value or a reference to it.
 #[derive(Clone, Copy, PartialEq)]
-enum Place {
+enum Ownership {
     Owned,
     Borrowed,
 }
 
 /// Writes one value.
-fn write_item(item: &Item, name: &str, place: &str, kind: Place) -> String {
+fn write_item(item: &Item, name: &str, expr: &str, kind: Ownership) -> String {
     let (value, reference) = match kind {
-        Place::Borrowed => (format!("*{place}"), place.to_string()),
-        Place::Owned => (place.to_string(), format!("&{place}")),
+        Ownership::Borrowed => (format!("*{expr}"), expr.to_string()),
+        Ownership::Owned => (expr.to_string(), format!("&{expr}")),
     };
     match item {
         Item::Bool => format!("w.bool({value})"),
@@ -165,7 +165,7 @@ fn write_item(item: &Item, name: &str, place: &str, kind: Place) -> String {
         Item::String => format!("w.string(\"{name}\", flex, {reference})"),
         Item::Bytes => format!("w.bytes(\"{name}\", flex, {reference})"),
         Item::Records => format!("w.records(\"{name}\", flex, {reference})"),
-        Item::Struct(_) => format!("{place}.write(v, w)"),
+        Item::Struct(_) => format!("{expr}.write(v, w)"),
     }
 }
 

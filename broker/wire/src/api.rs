@@ -24,7 +24,7 @@ impl fmt::Display for CorrelationId {
 }
 
 /// How the header of an API depends on its version.
-struct Row {
+struct ApiSpec {
     versions: RangeInclusive<ApiVersion>,
     flexible: Option<i16>,
 }
@@ -58,9 +58,9 @@ macro_rules! api_keys {
                 match self { $(ApiKey::$name => stringify!($name),)* }
             }
 
-            fn row(self) -> Row {
+            fn row(self) -> ApiSpec {
                 match self {
-                    $(ApiKey::$name => Row {
+                    $(ApiKey::$name => ApiSpec {
                         versions: ApiVersion($first)..=ApiVersion($last),
                         flexible: $flexible,
                     },)*

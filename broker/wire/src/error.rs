@@ -4,6 +4,7 @@ use std::fmt;
 
 /// An error code as it stands in a response. Codes that are not known stay as they are.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[doc(alias = "Errors")]
 pub struct ErrorCode(pub i16);
 
 macro_rules! error_codes {

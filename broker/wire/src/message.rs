@@ -7,6 +7,7 @@ use crate::reader::{DecodeError, Reader};
 use crate::writer::Writer;
 
 /// A request or a response body.
+#[doc(alias = "ApiMessage")]
 pub trait Message: Sized + Default + Clone + PartialEq + fmt::Debug {
     /// The name, for errors and logs.
     const NAME: &'static str;

@@ -91,10 +91,10 @@ impl Writer {
         let bytes = self.bytes.freeze();
         let mut parts = Vec::with_capacity(2 * self.inserts.len() + 1);
         let mut written = 0;
-        for (place, part) in self.inserts {
-            if place > written {
-                parts.push(Part::Bytes(bytes.slice(written..place)));
-                written = place;
+        for (position, part) in self.inserts {
+            if position > written {
+                parts.push(Part::Bytes(bytes.slice(written..position)));
+                written = position;
             }
             parts.push(part);
         }
@@ -243,7 +243,11 @@ impl Writer {
         if value.is_none() && !null {
             return self.null(field);
         }
-        self.any_string(field, flex, value.as_deref().map(|text| shortened(field, text)));
+        self.any_string(
+            field,
+            flex,
+            value.as_deref().map(|text| truncate_error_message(field, text)),
+        );
     }
 
     pub(crate) fn bytes(&mut self, field: &'static str, flex: bool, value: &Bytes) {
@@ -339,7 +343,7 @@ impl Writer {
 
 /// Words for people are cut where they are too long: an error that repeats what a client sent must not be lost, and the
 /// connection with it, because the client sent much.
-fn shortened<'a>(field: &str, text: &'a str) -> &'a str {
+fn truncate_error_message<'a>(field: &str, text: &'a str) -> &'a str {
     if field.ends_with("rrorMessage") {
         &text[..text.floor_char_boundary(i16::MAX as usize)]
     } else {

@@ -3,7 +3,7 @@
 //! Must not: touch a file.
 
 use host::WallMs;
-use wire::batch::{Batch, BatchError, BatchHeader, Record, Thinned, Thinning};
+use wire::batch::{Batch, BatchError, BatchHeader, BatchRewriter, FilteredBatch, Record};
 
 use super::order::{Order, Tombstones};
 use super::survey::Survey;
@@ -17,7 +17,7 @@ use ids::{LeaderEpoch, Offset, ProducerId};
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Fate {
     Stays,
-    Becomes(Thinned),
+    Becomes(FilteredBatch),
     Goes,
 }
 
@@ -50,7 +50,7 @@ pub(super) struct Sieve<'a> {
 
 /// The records of a batch that stay.
 struct Kept {
-    thinning: Thinning,
+    thinning: BatchRewriter,
     count: i32,
     has_tombstone: bool,
 }
@@ -93,7 +93,7 @@ impl Sieve<'_> {
         };
         match fate {
             Fate::Goes if 0 < start.epoch.0 && starts_epoch() => {
-                let placeholder = Thinned::placeholder(header);
+                let placeholder = FilteredBatch::placeholder(header);
                 match placeholder.header == *header {
                     true => Fate::Stays,
                     false => Fate::Becomes(placeholder),
@@ -129,7 +129,7 @@ impl Sieve<'_> {
         let is_needed = place == Place::Last || is_last_word();
         Ok(match judge(self)? {
             Fate::Goes if is_needed && header.record_count == 0 => Fate::Stays,
-            Fate::Goes if is_needed => Fate::Becomes(Thinned::empty(header)),
+            Fate::Goes if is_needed => Fate::Becomes(FilteredBatch::empty(header)),
             fate => fate,
         })
     }
@@ -155,7 +155,7 @@ impl Sieve<'_> {
             batch,
             self.order.limits.record_bytes_max(),
             |_, record, stored| {
-                thinning.keep(record, stored);
+                thinning.retain(record, stored);
             },
         )?;
         Ok(becomes(thinning))
@@ -198,7 +198,7 @@ impl Sieve<'_> {
         was_noted && (self.survey.newest.from(base).next()).is_none_or(|next| header.last_offset() < next.0)
     }
 
-    fn kept(&self, batch: &Batch, thinning: Thinning) -> Result<Kept, BatchError> {
+    fn kept(&self, batch: &Batch, thinning: BatchRewriter) -> Result<Kept, BatchError> {
         let Survey { newest, noted } = self.survey;
         let tombstones_go = self.is_all_known(&batch.header) && self.has_expired(&batch.header);
         let mut newest_here = newest.from(Offset(batch.header.base_offset)).peekable();
@@ -223,7 +223,7 @@ impl Sieve<'_> {
             |offset, record, stored| {
                 let is_tombstone = record.value.is_none();
                 if stays(offset, record) && !(is_tombstone && tombstones_go) {
-                    kept.thinning.keep(record, stored);
+                    kept.thinning.retain(record, stored);
                     kept.count += 1;
                     kept.has_tombstone |= is_tombstone;
                 }
@@ -245,14 +245,14 @@ impl Sieve<'_> {
         self.carried.horizon = self.carried.horizon.max(Some(horizon));
     }
 
-    fn thinning(&self, header: &BatchHeader) -> Thinning {
+    fn thinning(&self, header: &BatchHeader) -> BatchRewriter {
         let compression = self.order.config.compression;
         let is_topics_codec = compression.codec() == header.attributes.codec();
-        Thinning::of(header, compression.level().filter(|_| is_topics_codec))
+        BatchRewriter::new(header, compression.level().filter(|_| is_topics_codec))
     }
 
     /// L-38: the first cleaning only says from when on a later one may remove it.
-    fn thinning_with_horizon(&mut self, header: &BatchHeader) -> Thinning {
+    fn thinning_with_horizon(&mut self, header: &BatchHeader) -> BatchRewriter {
         let horizon = self.order.config.compaction.horizon_from(self.order.now);
         self.stays_until(horizon);
         self.thinning(header).with_delete_horizon(horizon.0)
@@ -264,6 +264,6 @@ fn horizon_of(header: &BatchHeader) -> Option<WallMs> {
 }
 
 /// One that would outgrow what a batch can hold stays as it is.
-fn becomes(thinning: Thinning) -> Fate {
+fn becomes(thinning: BatchRewriter) -> Fate {
     thinning.finish().map_or(Fate::Stays, Fate::Becomes)
 }

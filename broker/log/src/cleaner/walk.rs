@@ -160,9 +160,9 @@ pub(super) fn each_record(
         return Ok(());
     }
     // It was taken under a limit of its own, and little of it is in memory at a time.
-    let mut records = batch.stream(usize::MAX)?.with_records_up_to(record_bytes_max);
+    let mut records = batch.stream(usize::MAX)?.with_max_record_size(record_bytes_max);
     let mut delta = 0;
-    while let Some(next) = records.next_stored() {
+    while let Some(next) = records.next_with_bytes() {
         let (record, stored) = next?;
         // A client may number the records of a batch as it likes, and must not outrank later batches by that.
         delta = record.offset_delta.clamp(delta, batch.header.last_offset_delta);

@@ -7,7 +7,7 @@ use std::io::IoSlice;
 
 use bytes::Bytes;
 use host::WallMs;
-use wire::batch::{Batch, BatchError, BatchHeader, Batches, Marker};
+use wire::batch::{Batch, BatchError, BatchHeader, Batches, EndTxnMarker};
 
 use super::active::AgeFrom;
 use super::roll::Rolled;
@@ -165,7 +165,7 @@ impl Log {
         append: LeaderAppend,
     ) -> Result<(), AppendRefusal> {
         let (producers, header) = (&self.producers, &batch.header);
-        match (transaction, Marker::of(batch)) {
+        match (transaction, EndTxnMarker::from_batch(batch)) {
             (Some(InTransaction::Records(guard)), _) => {
                 self.guards.check(producers, header, guard, append.leader_epoch)?;
             }

@@ -6,9 +6,9 @@
 use bytes::Bytes;
 use host::WallMs;
 use wire::batch::{
-    Batch, BatchError, BatchHeader, Batches, HEADER_SIZE, Outline, RecordStream, TimestampType,
+    Batch, BatchError, BatchHeader, Batches, HEADER_SIZE, RecordStream, RecordSummary, TimestampType,
 };
-use wire::codec::{Codec, Folding};
+use wire::codec::{Codec, Compressor};
 
 use crate::config::{LogConfig, StoredCompression, TimestampKind};
 use crate::errors::{AppendRefusal, RecordError, RecordFlaw};
@@ -100,9 +100,9 @@ pub(super) fn admit(
         return Ok(stored_form(batch, None, config, now, max_timestamp));
     }
     let limit = config.max_message_bytes as usize;
-    let mut folding = Folding::new(stored, config.compression.level(), limit);
+    let mut folding = Compressor::new(stored, config.compression.level(), limit);
     let mut fold = |plain: &[u8]| folding.append(plain);
-    let max_timestamp = check_records(batch, records.watched_by(&mut fold), config, now, deltas)?;
+    let max_timestamp = check_records(batch, records.with_observer(&mut fold), config, now, deltas)?;
     let folded = folding.finish();
     check_size((HEADER_SIZE + folded.size) as u64, config)?;
     let rebuilt = folded.bytes.map(|bytes| (stored, Bytes::from(bytes)));
@@ -191,7 +191,7 @@ fn check_records(
 ) -> Result<i64, AppendRefusal> {
     let mut errors = Vec::new();
     let mut max_timestamp = -1;
-    let records = std::iter::from_fn(|| records.next_outline());
+    let records = std::iter::from_fn(|| records.next_summary());
     for (index, record) in (0..).zip(records) {
         let record = record.map_err(refusal_of)?;
         if deltas == Deltas::Dense && record.offset_delta != index {
@@ -227,7 +227,7 @@ pub(crate) fn time_of(header: &BatchHeader, timestamp_delta: i64) -> i64 {
 
 fn check_record(
     header: &BatchHeader,
-    record: Outline,
+    record: RecordSummary,
     timestamp: i64,
     config: &LogConfig,
     now: WallMs,
@@ -290,7 +290,7 @@ fn stored_form(
         header.attributes = header.attributes.with_codec(codec);
     }
     if header != batch.header {
-        header.seal_over(&records);
+        header.update_length_and_checksum(&records);
     }
     Admitted { header, records }
 }

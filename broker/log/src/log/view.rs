@@ -363,7 +363,7 @@ impl Snapshot {
                 continue;
             }
             let mut records = batch.stream(DECODE_BYTES_MAX).map_err(bad)?;
-            while let Some(record) = records.next_outline() {
+            while let Some(record) = records.next_summary() {
                 let record = record.map_err(bad)?;
                 let offset = Offset(batch.header.base_offset + i64::from(record.offset_delta));
                 let timestamp = time_of(&batch.header, record.timestamp_delta);

@@ -5,7 +5,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use wire::batch::{Batch, BatchHeader, Marker};
+use wire::batch::{Batch, BatchHeader, EndTxnMarker};
 
 use super::recall::recall;
 use super::{Producers, TransactionEnd};
@@ -114,10 +114,10 @@ pub(crate) fn replay(
         }
         return Ok(());
     }
-    let Some(marker) = marker.and_then(Marker::of) else {
+    let Some(marker) = marker.and_then(EndTxnMarker::from_batch) else {
         return Ok(());
     };
-    let how = match marker.commits {
+    let how = match marker.committed {
         true => TransactionEnd::Committed,
         false => TransactionEnd::Aborted,
     };

@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use host::WallMs;
-use wire::batch::{BatchHeader, Marker};
+use wire::batch::{BatchHeader, EndTxnMarker};
 
 use super::Producers;
 use crate::errors::AppendRefusal;
@@ -188,7 +188,7 @@ impl Producers {
     }
 
     /// Whether a marker may follow what the producer wrote (T-27).
-    pub(crate) fn check_marker(&self, marker: Marker, epochs: Epochs) -> Result<(), AppendRefusal> {
+    pub(crate) fn check_marker(&self, marker: EndTxnMarker, epochs: Epochs) -> Result<(), AppendRefusal> {
         let (id, given) = (
             ProducerId(marker.producer_id),
             ProducerEpoch(marker.producer_epoch),

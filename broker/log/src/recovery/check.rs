@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use wire::batch::{Batch, Marker};
+use wire::batch::{Batch, EndTxnMarker};
 
 use super::segments::Recovery;
 use crate::errors::LogFault;
@@ -109,7 +109,7 @@ impl Recovery<'_> {
                 &mut since_index,
                 self.config.index_interval_bytes,
             )?;
-            has_aborts |= Marker::of(&batch).is_some_and(|marker| !marker.commits);
+            has_aborts |= EndTxnMarker::from_batch(&batch).is_some_and(|marker| !marker.committed);
             self.report.scanned_bytes += header.size() as u64;
             expected = Offset(header.last_offset()).next();
         };

@@ -7,7 +7,7 @@ use broker_core::shard::{ReplyId, Stamp};
 use broker_core::transaction;
 use host::{Disk as _, SeededEntropy, SimDisk, WallMs};
 use partition_log::{Log, LogConfig, LogHost, Opening};
-use wire::batch::{BatchBuilder, BatchHeader, HEADER_SIZE, seal};
+use wire::batch::{BatchBuilder, BatchHeader, HEADER_SIZE, update_checksum};
 use wire::codec::Codec;
 
 use super::*;
@@ -73,7 +73,7 @@ fn cleaned(base: i64, codec: Codec, left: &[(i32, Record)]) -> Vec<u8> {
     let mut header = BatchHeader::parse(&bytes).unwrap();
     header.attributes.0 |= DELETE_HORIZON;
     bytes[..HEADER_SIZE].copy_from_slice(&header.to_bytes());
-    seal(&mut bytes);
+    update_checksum(&mut bytes);
     bytes
 }
 

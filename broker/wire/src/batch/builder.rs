@@ -32,6 +32,7 @@ pub struct ProducerState {
 /// # Ok::<(), wire::batch::BatchError>(())
 /// ```
 #[derive(Debug, Clone)]
+#[doc(alias = "MemoryRecordsBuilder")]
 pub struct BatchBuilder {
     codec: Codec,
     level: Option<i32>,
@@ -193,7 +194,7 @@ impl BatchBuilder {
         let mut batch = Vec::with_capacity(HEADER_SIZE + body.len());
         batch.extend_from_slice(&header.to_bytes());
         batch.extend_from_slice(&body);
-        header::seal(&mut batch);
+        header::update_checksum(&mut batch);
         Bytes::from(batch)
     }
 }

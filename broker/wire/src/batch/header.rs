@@ -20,7 +20,7 @@ const LENGTH_END: usize = 12;
 const MAGIC_AT: usize = 16;
 const CRC_AT: usize = 17;
 /// Where the bytes that the checksum covers begin.
-const CHECKED_AT: usize = 21;
+const CRC_START: usize = 21;
 /// The only format that is read.
 const MAGIC: i8 = 2;
 /// The smallest length field of the oldest format; less is no batch of any format.
@@ -226,10 +226,10 @@ impl BatchHeader {
     ///
     /// # Panics
     /// When they have 2 GiB or more.
-    pub fn seal_over(&mut self, records: &[u8]) {
+    pub fn update_length_and_checksum(&mut self, records: &[u8]) {
         let length = i32::try_from(HEADER_SIZE - LENGTH_END + records.len());
         self.length = length.expect("what may be stored is below 2 GiB");
-        self.crc = crc32c::crc32c_append(crc32c::crc32c(&self.to_bytes()[CHECKED_AT..]), records);
+        self.crc = crc32c::crc32c_append(crc32c::crc32c(&self.to_bytes()[CRC_START..]), records);
     }
 
     /// The size of the whole batch in bytes, header included.
@@ -250,16 +250,16 @@ impl BatchHeader {
 /// When there is no whole header.
 pub fn checksum(batch: &[u8]) -> u32 {
     assert!(HEADER_SIZE <= batch.len(), "a batch begins with its header");
-    crc32c::crc32c(&batch[CHECKED_AT..])
+    crc32c::crc32c(&batch[CRC_START..])
 }
 
 /// Writes the checksum into the header of this whole batch, after anything behind the checksum was changed.
 ///
 /// # Panics
 /// When there is no whole header.
-pub fn seal(batch: &mut [u8]) {
+pub fn update_checksum(batch: &mut [u8]) {
     let crc = checksum(batch);
-    batch[CRC_AT..CHECKED_AT].copy_from_slice(&crc.to_be_bytes());
+    batch[CRC_AT..CRC_START].copy_from_slice(&crc.to_be_bytes());
 }
 
 /// Writes the base offset into a header in place; the checksum does not cover it.

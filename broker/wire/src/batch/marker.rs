@@ -13,41 +13,42 @@ const MARKER_BYTES_MAX: usize = 64 * 1024;
 
 /// What a marker says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Marker {
+#[doc(alias = "EndTransactionMarker")]
+pub struct EndTxnMarker {
     /// Whose transaction ends.
     pub producer_id: i64,
     /// The producer's epoch, or the one after it.
     pub producer_epoch: i16,
     /// Whether it is committed, or else aborted.
-    pub commits: bool,
+    pub committed: bool,
     /// The leader epoch of the coordinator that decided it.
     pub coordinator_epoch: i32,
 }
 
-impl Marker {
+impl EndTxnMarker {
     /// The marker that a batch is; nothing for records, for control records of another kind, and for a header that
     /// compaction has left alone.
-    pub fn of(batch: &Batch) -> Option<Marker> {
+    pub fn from_batch(batch: &Batch) -> Option<EndTxnMarker> {
         if !batch.header.attributes.is_control() {
             return None;
         }
         let body = batch.body(MARKER_BYTES_MAX).ok()?;
         let record = batch.records(&body).next()?.ok()?;
-        let commits = match i16::from_be_bytes(*record.key?.get(2..)?.first_chunk()?) {
+        let committed = match i16::from_be_bytes(*record.key?.get(2..)?.first_chunk()?) {
             0 => false,
             1 => true,
             _ => return None,
         };
-        Some(Marker {
+        Some(EndTxnMarker {
             producer_id: batch.header.producer_id,
             producer_epoch: batch.header.producer_epoch,
-            commits,
+            committed,
             coordinator_epoch: i32::from_be_bytes(*record.value?.get(2..)?.first_chunk()?),
         })
     }
 
     /// Its batch, with this time in ms since 1970.
-    pub fn batch(self, timestamp: i64) -> Batch {
+    pub fn to_batch(self, timestamp: i64) -> Batch {
         let producer = ProducerState {
             id: self.producer_id,
             epoch: self.producer_epoch,
@@ -61,7 +62,7 @@ impl Marker {
         value[2..].copy_from_slice(&self.coordinator_epoch.to_be_bytes());
         builder.append(
             timestamp,
-            Some(&[0, 0, 0, u8::from(self.commits)]),
+            Some(&[0, 0, 0, u8::from(self.committed)]),
             Some(&value),
             &[],
         );
@@ -75,20 +76,20 @@ mod tests {
 
     #[test]
     fn a_marker_has_kafkas_bytes_and_comes_back() {
-        for commits in [false, true] {
-            let marker = Marker {
+        for committed in [false, true] {
+            let marker = EndTxnMarker {
                 producer_id: 7,
                 producer_epoch: 3,
-                commits,
+                committed,
                 coordinator_epoch: 0x0102,
             };
-            let batch = marker.batch(1_000);
+            let batch = marker.to_batch(1_000);
             assert_eq!((batch.header.attributes.0, batch.bytes.len()), (48, 78));
             assert_eq!(
                 batch.bytes[66..],
-                [0, 0, 0, u8::from(commits), 12, 0, 0, 0, 0, 1, 2, 0]
+                [0, 0, 0, u8::from(committed), 12, 0, 0, 0, 0, 1, 2, 0]
             );
-            assert_eq!(Marker::of(&batch), Some(marker));
+            assert_eq!(EndTxnMarker::from_batch(&batch), Some(marker));
         }
     }
 }

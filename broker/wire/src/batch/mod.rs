@@ -14,12 +14,13 @@ mod thinning;
 pub use builder::{BatchBuilder, ProducerState};
 pub use error::BatchError;
 pub use header::{
-    Attributes, BatchHeader, HEADER_SIZE, TimestampType, checksum, seal, set_base_offset, set_leader_epoch,
+    Attributes, BatchHeader, HEADER_SIZE, TimestampType, checksum, set_base_offset, set_leader_epoch,
+    update_checksum,
 };
-pub use marker::Marker;
+pub use marker::EndTxnMarker;
 pub use record::{Header, Headers, Record, RecordIter};
-pub use stream::{Outline, RecordStream};
-pub use thinning::{Thinned, Thinning};
+pub use stream::{RecordStream, RecordSummary};
+pub use thinning::{BatchRewriter, FilteredBatch};
 
 use bytes::Bytes;
 
@@ -27,6 +28,8 @@ use crate::codec::{self, Codec};
 
 /// One whole batch: its header and all its bytes, header included.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(alias = "DefaultRecordBatch")]
+#[doc(alias = "RecordBatch")]
 pub struct Batch {
     /// The header.
     pub header: BatchHeader,
@@ -102,6 +105,7 @@ impl Batch {
 /// The whole batches in a buffer, in order. A batch that is cut off at the end is left out silently, as when a fetch ends
 /// in the middle of one; what is left then is [`Batches::rest`]. Ends after the first error.
 #[derive(Debug, Clone)]
+#[doc(alias = "MemoryRecords")]
 pub struct Batches {
     left: Bytes,
     failed: bool,

@@ -5,6 +5,7 @@ use crate::varint;
 
 /// One record; keys, values and headers are slices of the body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[doc(alias = "DefaultRecord")]
 pub struct Record<'a> {
     /// No bit has a meaning in v2.
     pub attributes: i8,
@@ -80,7 +81,7 @@ impl<'a> Iterator for RecordIter<'a> {
 
 impl<'a> Headers<'a> {
     /// How many there are left.
-    pub fn count_left(&self) -> usize {
+    pub fn remaining(&self) -> usize {
         self.count
     }
 }

@@ -4,12 +4,12 @@
 
 use super::error::BatchError;
 use super::record::{Cursor, Record, record};
-use crate::codec::{Codec, CodecError, Unfolding};
+use crate::codec::{Codec, CodecError, Decompressor};
 use crate::varint;
 
 /// What is known of a record when it was read over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Outline {
+pub struct RecordSummary {
     /// Counted from the batch's base timestamp, in ms.
     pub timestamp_delta: i64,
     /// Counted from the batch's base offset.
@@ -19,12 +19,12 @@ pub struct Outline {
 }
 
 /// Is shown bytes as they are decompressed.
-type Watcher<'a> = &'a mut dyn FnMut(&[u8]);
+type ChunkObserver<'a> = &'a mut dyn FnMut(&[u8]);
 
 /// The records of a batch in order, as many as its header says. Fewer, broken ones, or bytes behind the last one give an
 /// error, after which it ends.
 pub struct RecordStream<'a> {
-    pieces: Pieces<'a>,
+    chunks: ChunkBuffer<'a>,
     index: usize,
     count: usize,
     done: bool,
@@ -34,7 +34,7 @@ pub struct RecordStream<'a> {
 impl<'a> RecordStream<'a> {
     pub(super) fn new(codec: Codec, stored: &'a [u8], count: i32, budget: usize) -> RecordStream<'a> {
         RecordStream {
-            pieces: Pieces::new(codec, stored, budget),
+            chunks: ChunkBuffer::new(codec, stored, budget),
             index: 0,
             count: usize::try_from(count).unwrap_or(0),
             done: false,
@@ -44,94 +44,94 @@ impl<'a> RecordStream<'a> {
 
     /// No more than this is decompressed to give one record.
     #[must_use]
-    pub fn with_records_up_to(mut self, size: usize) -> RecordStream<'a> {
+    pub fn with_max_record_size(mut self, size: usize) -> RecordStream<'a> {
         self.record_size_max = size;
         self
     }
 
     /// Shows all decompressed bytes to `watcher` too, in order, before their records are given.
     #[must_use]
-    pub fn watched_by(mut self, watcher: Watcher<'a>) -> RecordStream<'a> {
-        if self.pieces.unfolding.is_none() {
-            watcher(self.pieces.stored);
+    pub fn with_observer(mut self, observer: ChunkObserver<'a>) -> RecordStream<'a> {
+        if self.chunks.decompressor.is_none() {
+            observer(self.chunks.stored);
         }
-        self.pieces.watcher = Some(watcher);
+        self.chunks.observer = Some(observer);
         self
     }
 
     /// The next record, without its contents: a large one takes no memory.
-    pub fn next_outline(&mut self) -> Option<Result<Outline, BatchError>> {
-        if !self.goes_on() {
-            return self.end();
+    pub fn next_summary(&mut self) -> Option<Result<RecordSummary, BatchError>> {
+        if !self.has_next() {
+            return self.finish();
         }
-        let here = self.pieces.here();
-        let mut whole = Cursor { bytes: here };
-        let outline = match record(&mut whole) {
+        let buffered = self.chunks.buffered();
+        let mut whole = Cursor { bytes: buffered };
+        let summary = match record(&mut whole) {
             Ok(record) => {
-                let size = here.len() - whole.bytes.len();
-                let outline = Outline::of(&record);
-                self.pieces.pass(size);
-                Ok(outline)
+                let size = buffered.len() - whole.bytes.len();
+                let summary = RecordSummary::from_record(&record);
+                self.chunks.consume(size);
+                Ok(summary)
             }
             // It may go on in the next piece.
-            Err(_) => Crossing::read(&mut self.pieces),
+            Err(_) => SpanningRecord::read(&mut self.chunks),
         };
-        Some(self.numbered(outline))
+        Some(self.advance_index(summary))
     }
 
     /// The next record. Memory follows the largest one.
     pub fn next_record(&mut self) -> Option<Result<Record<'_>, BatchError>> {
-        self.next_stored().map(|next| next.map(|(record, _)| record))
+        self.next_with_bytes().map(|next| next.map(|(record, _)| record))
     }
 
     /// The same with all its bytes.
-    pub fn next_stored(&mut self) -> Option<Result<(Record<'_>, &[u8]), BatchError>> {
-        if !self.goes_on() {
-            return self.end();
+    pub fn next_with_bytes(&mut self) -> Option<Result<(Record<'_>, &[u8]), BatchError>> {
+        if !self.has_next() {
+            return self.finish();
         }
-        let gathered = self.pieces.gather(self.record_size_max);
+        let buffered = self.chunks.buffer_record(self.record_size_max);
         let index = self.index;
         self.index += 1;
         self.done = true;
-        let size = match gathered {
+        let size = match buffered {
             Ok(size) => size,
-            Err(flaw) => return Some(Err(flaw.of(index))),
+            Err(error) => return Some(Err(error.into_batch_error(index))),
         };
-        let bytes = self.pieces.take(size);
+        let bytes = self.chunks.take(size);
         let record = record(&mut Cursor { bytes }).map_err(|what| BatchError::Record { index, what });
         self.done = record.is_err();
         Some(record.map(|record| (record, bytes)))
     }
 
-    fn goes_on(&self) -> bool {
+    fn has_next(&self) -> bool {
         !self.done && self.index < self.count
     }
 
     /// Behind the last record there must be nothing.
-    fn end<T>(&mut self) -> Option<Result<T, BatchError>> {
+    fn finish<T>(&mut self) -> Option<Result<T, BatchError>> {
         if std::mem::replace(&mut self.done, true) {
             return None;
         }
-        match self.pieces.more() {
+        match self.chunks.fill() {
             Ok(()) => {
-                let trailing = self.pieces.here().len();
+                let trailing = self.chunks.buffered().len();
                 (trailing > 0).then_some(Err(BatchError::TrailingBytes(trailing)))
             }
             Err(error) => Some(Err(error.into())),
         }
     }
 
-    fn numbered<T>(&mut self, read: Result<T, Flaw>) -> Result<T, BatchError> {
+    fn advance_index<T>(&mut self, read: Result<T, RecordError>) -> Result<T, BatchError> {
         let index = self.index;
         self.index += 1;
         self.done = read.is_err();
-        read.map_err(|flaw| flaw.of(index))
+        read.map_err(|error| error.into_batch_error(index))
     }
 }
 
-impl Outline {
-    fn of(record: &Record<'_>) -> Outline {
-        Outline {
+impl RecordSummary {
+    fn from_record(record: &Record<'_>) -> RecordSummary {
+        RecordSummary {
             timestamp_delta: record.timestamp_delta,
             offset_delta: record.offset_delta,
             key_size: record.key.map(<[u8]>::len),
@@ -140,184 +140,187 @@ impl Outline {
 }
 
 /// Why a record cannot be read.
-enum Flaw {
+enum RecordError {
     Codec(CodecError),
     Record(&'static str),
     TooLarge { size: usize, limit: usize },
 }
 
-impl Flaw {
-    fn of(self, index: usize) -> BatchError {
+impl RecordError {
+    fn into_batch_error(self, index: usize) -> BatchError {
         match self {
-            Flaw::Codec(error) => error.into(),
-            Flaw::Record(what) => BatchError::Record { index, what },
-            Flaw::TooLarge { size, limit } => BatchError::RecordTooLarge { size, limit },
+            RecordError::Codec(error) => error.into(),
+            RecordError::Record(what) => BatchError::Record { index, what },
+            RecordError::TooLarge { size, limit } => BatchError::RecordTooLarge { size, limit },
         }
     }
 }
 
-impl From<CodecError> for Flaw {
-    fn from(error: CodecError) -> Flaw {
-        Flaw::Codec(error)
+impl From<CodecError> for RecordError {
+    fn from(error: CodecError) -> RecordError {
+        RecordError::Codec(error)
     }
 }
 
-const BEYOND: &str = "it goes beyond the end";
+const TRUNCATED: &str = "it goes beyond the end";
 
 /// What was decompressed and not read yet. Without a codec all of it is there at once, and is not copied.
-struct Pieces<'a> {
+struct ChunkBuffer<'a> {
     stored: &'a [u8],
     /// Absent without a codec.
-    unfolding: Option<Unfolding<'a>>,
-    piece: Vec<u8>,
+    decompressor: Option<Decompressor<'a>>,
+    chunk: Vec<u8>,
     /// How much of the piece was read.
-    at: usize,
-    watcher: Option<Watcher<'a>>,
+    position: usize,
+    observer: Option<ChunkObserver<'a>>,
 }
 
-impl<'a> Pieces<'a> {
-    fn new(codec: Codec, stored: &'a [u8], budget: usize) -> Pieces<'a> {
-        let unfolding = (codec != Codec::None).then(|| Unfolding::new(codec, stored, budget));
-        Pieces {
+impl<'a> ChunkBuffer<'a> {
+    fn new(codec: Codec, stored: &'a [u8], budget: usize) -> ChunkBuffer<'a> {
+        let decompressor = (codec != Codec::None).then(|| Decompressor::new(codec, stored, budget));
+        ChunkBuffer {
             stored,
-            unfolding,
-            piece: Vec::new(),
-            at: 0,
-            watcher: None,
+            decompressor,
+            chunk: Vec::new(),
+            position: 0,
+            observer: None,
         }
     }
 
-    fn here(&self) -> &[u8] {
-        match self.unfolding {
+    fn buffered(&self) -> &[u8] {
+        match self.decompressor {
             None => self.stored,
-            Some(_) => &self.piece[self.at..],
+            Some(_) => &self.chunk[self.position..],
         }
     }
 
     /// Goes over bytes that are here.
-    fn pass(&mut self, size: usize) {
-        match self.unfolding {
+    fn consume(&mut self, size: usize) {
+        match self.decompressor {
             None => self.stored = &self.stored[size..],
-            Some(_) => self.at += size,
+            Some(_) => self.position += size,
         }
     }
 
     /// Makes sure that something is here, unless this is the end.
-    fn more(&mut self) -> Result<(), CodecError> {
-        if self.here().is_empty() {
-            self.piece.clear();
-            self.at = 0;
-            self.append()?;
+    fn fill(&mut self) -> Result<(), CodecError> {
+        if self.buffered().is_empty() {
+            self.chunk.clear();
+            self.position = 0;
+            self.read_chunk()?;
         }
         Ok(())
     }
 
-    fn append(&mut self) -> Result<(), CodecError> {
-        let Some(unfolding) = &mut self.unfolding else {
+    fn read_chunk(&mut self) -> Result<(), CodecError> {
+        let Some(decompressor) = &mut self.decompressor else {
             return Ok(());
         };
-        let before = self.piece.len();
-        unfolding.append_next(&mut self.piece)?;
-        if let Some(watcher) = &mut self.watcher {
-            watcher(&self.piece[before..]);
+        let before = self.chunk.len();
+        decompressor.append_next(&mut self.chunk)?;
+        if let Some(observer) = &mut self.observer {
+            observer(&self.chunk[before..]);
         }
         Ok(())
     }
 
     /// Makes sure that all of the next record is here; its size, the field that says so included.
-    fn gather(&mut self, limit: usize) -> Result<usize, Flaw> {
+    fn buffer_record(&mut self, limit: usize) -> Result<usize, RecordError> {
         loop {
-            let here = self.here();
-            let size = match varint::read_i32(here) {
+            let buffered = self.buffered();
+            let size = match varint::read_i32(buffered) {
                 Ok((size, field)) => {
-                    let size = usize::try_from(size).map_err(|_| Flaw::Record("a negative size"))?;
+                    let size = usize::try_from(size).map_err(|_| RecordError::Record("a negative size"))?;
                     field + size
                 }
-                Err(varint::BadVarint::Truncated) => here.len() + 1,
-                Err(varint::BadVarint::TooWide) => return Err(Flaw::Record("a broken varint")),
+                Err(varint::BadVarint::Truncated) => buffered.len() + 1,
+                Err(varint::BadVarint::TooWide) => return Err(RecordError::Record("a broken varint")),
             };
-            if size <= here.len() {
+            if size <= buffered.len() {
                 return Ok(size);
             }
-            if limit < size && self.unfolding.is_some() {
-                return Err(Flaw::TooLarge { size, limit });
+            if limit < size && self.decompressor.is_some() {
+                return Err(RecordError::TooLarge { size, limit });
             }
-            let held = here.len();
-            self.piece.drain(..self.at);
-            self.at = 0;
-            self.append()?;
-            if self.here().len() == held {
-                return Err(Flaw::Record(BEYOND));
+            let buffered_len = buffered.len();
+            self.chunk.drain(..self.position);
+            self.position = 0;
+            self.read_chunk()?;
+            if self.buffered().len() == buffered_len {
+                return Err(RecordError::Record(TRUNCATED));
             }
         }
     }
 
     /// Takes bytes that are here.
     fn take(&mut self, size: usize) -> &[u8] {
-        match self.unfolding {
+        match self.decompressor {
             None => {
                 let (taken, rest) = self.stored.split_at(size);
                 self.stored = rest;
                 taken
             }
             Some(_) => {
-                self.at += size;
-                &self.piece[self.at - size..self.at]
+                self.position += size;
+                &self.chunk[self.position - size..self.position]
             }
         }
     }
 }
 
 /// A record that is not in one piece: its contents are gone over, and only their sizes are looked at.
-struct Crossing<'p, 'a> {
-    pieces: &'p mut Pieces<'a>,
+struct SpanningRecord<'p, 'a> {
+    chunks: &'p mut ChunkBuffer<'a>,
     /// What is left of the record, as its size says.
     left: usize,
 }
 
-impl<'p, 'a> Crossing<'p, 'a> {
-    fn read(pieces: &'p mut Pieces<'a>) -> Result<Outline, Flaw> {
+impl<'p, 'a> SpanningRecord<'p, 'a> {
+    fn read(chunks: &'p mut ChunkBuffer<'a>) -> Result<RecordSummary, RecordError> {
         // No field that says the size is longer than this.
-        let mut record = Crossing { pieces, left: 5 };
+        let mut record = SpanningRecord { chunks, left: 5 };
         let size = record.varint()?;
-        record.left = usize::try_from(size).map_err(|_| Flaw::Record("a negative size"))?;
+        record.left = usize::try_from(size).map_err(|_| RecordError::Record("a negative size"))?;
         record.skip(1)?;
         let timestamp_delta = record.varlong()?;
         let offset_delta = record.varint()?;
         let key_size = record.skip_nullable()?;
         record.skip_nullable()?;
         let headers = usize::try_from(record.varint()?);
-        for _ in 0..headers.map_err(|_| Flaw::Record("a negative number of headers"))? {
+        for _ in 0..headers.map_err(|_| RecordError::Record("a negative number of headers"))? {
             let key = record.skip_nullable()?;
-            key.ok_or(Flaw::Record("a header without a key"))?;
+            key.ok_or(RecordError::Record("a header without a key"))?;
             record.skip_nullable()?;
         }
         if 0 < record.left {
-            return Err(Flaw::Record("bytes behind its last field"));
+            return Err(RecordError::Record("bytes behind its last field"));
         }
-        Ok(Outline {
+        Ok(RecordSummary {
             timestamp_delta,
             offset_delta,
             key_size,
         })
     }
 
-    fn skip(&mut self, size: usize) -> Result<(), Flaw> {
-        self.left = self.left.checked_sub(size).ok_or(Flaw::Record(BEYOND))?;
+    fn skip(&mut self, size: usize) -> Result<(), RecordError> {
+        self.left = self
+            .left
+            .checked_sub(size)
+            .ok_or(RecordError::Record(TRUNCATED))?;
         let mut size = size;
         while 0 < size {
-            self.pieces.more()?;
-            let step = size.min(self.pieces.here().len());
+            self.chunks.fill()?;
+            let step = size.min(self.chunks.buffered().len());
             if step == 0 {
-                return Err(Flaw::Record(BEYOND));
+                return Err(RecordError::Record(TRUNCATED));
             }
-            self.pieces.pass(step);
+            self.chunks.consume(step);
             size -= step;
         }
         Ok(())
     }
 
-    fn skip_nullable(&mut self) -> Result<Option<usize>, Flaw> {
+    fn skip_nullable(&mut self) -> Result<Option<usize>, RecordError> {
         let Ok(size) = usize::try_from(self.varint()?) else {
             return Ok(None);
         };
@@ -325,29 +328,35 @@ impl<'p, 'a> Crossing<'p, 'a> {
         Ok(Some(size))
     }
 
-    fn varint(&mut self) -> Result<i32, Flaw> {
+    fn varint(&mut self) -> Result<i32, RecordError> {
         let (bytes, size) = self.varint_bytes()?;
-        let (value, _) = varint::read_i32(&bytes[..size]).map_err(|_| Flaw::Record("a broken varint"))?;
+        let (value, _) =
+            varint::read_i32(&bytes[..size]).map_err(|_| RecordError::Record("a broken varint"))?;
         Ok(value)
     }
 
-    fn varlong(&mut self) -> Result<i64, Flaw> {
+    fn varlong(&mut self) -> Result<i64, RecordError> {
         let (bytes, size) = self.varint_bytes()?;
-        let (value, _) = varint::read_i64(&bytes[..size]).map_err(|_| Flaw::Record("a broken varint"))?;
+        let (value, _) =
+            varint::read_i64(&bytes[..size]).map_err(|_| RecordError::Record("a broken varint"))?;
         Ok(value)
     }
 
     /// The bytes up to the first one that ends a varint; ten at most.
-    fn varint_bytes(&mut self) -> Result<([u8; 10], usize), Flaw> {
+    fn varint_bytes(&mut self) -> Result<([u8; 10], usize), RecordError> {
         let mut bytes = [0; 10];
         for (at, byte) in bytes.iter_mut().enumerate() {
-            self.pieces.more()?;
-            *byte = *self.pieces.here().first().ok_or(Flaw::Record(BEYOND))?;
+            self.chunks.fill()?;
+            *byte = *self
+                .chunks
+                .buffered()
+                .first()
+                .ok_or(RecordError::Record(TRUNCATED))?;
             self.skip(1)?;
             if *byte < 0x80 {
                 return Ok((bytes, at + 1));
             }
         }
-        Err(Flaw::Record("a broken varint"))
+        Err(RecordError::Record("a broken varint"))
     }
 }

@@ -4,12 +4,12 @@
 
 use super::header::{Attributes, BatchHeader, HEADER_SIZE, TimestampType};
 use super::record::Record;
-use crate::codec::{Codec, Folding};
+use crate::codec::{Codec, Compressor};
 use crate::varint;
 
 /// A batch in two parts, which are written one behind the other.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Thinned {
+pub struct FilteredBatch {
     /// With length and checksum.
     pub header: BatchHeader,
     /// As they are stored.
@@ -17,34 +17,34 @@ pub struct Thinned {
 }
 
 /// Collects the records of a batch that stay.
-pub struct Thinning {
+pub struct BatchRewriter {
     header: BatchHeader,
     /// By how much the times of the records are counted from later than before.
     shift_ms: i64,
-    text: Folding,
-    front: Vec<u8>,
+    compressor: Compressor,
+    record_prefix: Vec<u8>,
 }
 
-impl Thinning {
+impl BatchRewriter {
     /// None of the records of this batch yet. They keep their codec, at `level` or at its default.
-    pub fn of(original: &BatchHeader, level: Option<i32>) -> Thinning {
+    pub fn new(original: &BatchHeader, level: Option<i32>) -> BatchRewriter {
         let mut header = *original;
         header.record_count = 0;
         if header.attributes.timestamp_type() == TimestampType::CreateTime {
             header.max_timestamp = -1;
         }
         let codec = header.attributes.codec().unwrap_or(Codec::None);
-        Thinning {
+        BatchRewriter {
             header,
             shift_ms: 0,
-            text: Folding::new(codec, level, i32::MAX as usize - HEADER_SIZE),
-            front: Vec::new(),
+            compressor: Compressor::new(codec, level, i32::MAX as usize - HEADER_SIZE),
+            record_prefix: Vec::new(),
         }
     }
 
     /// The batch says from when on its tombstones may go. That takes the place of the time that its records count from.
     #[must_use]
-    pub fn with_delete_horizon(mut self, horizon_ms: i64) -> Thinning {
+    pub fn with_delete_horizon(mut self, horizon_ms: i64) -> BatchRewriter {
         assert!(self.header.record_count == 0, "all records count from one time");
         self.shift_ms = horizon_ms.wrapping_sub(self.header.base_timestamp);
         self.header.base_timestamp = horizon_ms;
@@ -52,8 +52,8 @@ impl Thinning {
         self
     }
 
-    /// A record stays; `stored` are all its bytes, as [`super::RecordStream::next_stored`] gave them.
-    pub fn keep(&mut self, record: &Record<'_>, stored: &[u8]) {
+    /// A record stays; `stored` are all its bytes, as [`super::RecordStream::next_with_bytes`] gave them.
+    pub fn retain(&mut self, record: &Record<'_>, stored: &[u8]) {
         let delta = record.timestamp_delta.wrapping_sub(self.shift_ms);
         self.header.record_count += 1;
         if self.header.attributes.timestamp_type() == TimestampType::CreateTime {
@@ -61,30 +61,33 @@ impl Thinning {
             self.header.max_timestamp = self.header.max_timestamp.max(time);
         }
         if self.shift_ms == 0 {
-            return self.text.append(stored);
+            return self.compressor.append(stored);
         }
         let behind = |bytes: &[u8]| bytes.iter().position(|byte| *byte < 0x80).map_or(0, |at| at + 1);
         let time_at = behind(stored) + 1;
         let rest = &stored[time_at + behind(&stored[time_at..])..];
         let mut size = 1 + rest.len() as i64;
         varint::write_i64(delta, |_| size += 1);
-        self.front.clear();
-        varint::write_i64(size, |byte| self.front.push(byte));
-        self.front.push(record.attributes as u8);
-        varint::write_i64(delta, |byte| self.front.push(byte));
-        self.text.append(&self.front);
-        self.text.append(rest);
+        self.record_prefix.clear();
+        varint::write_i64(size, |byte| self.record_prefix.push(byte));
+        self.record_prefix.push(record.attributes as u8);
+        varint::write_i64(delta, |byte| self.record_prefix.push(byte));
+        self.compressor.append(&self.record_prefix);
+        self.compressor.append(rest);
     }
 
     /// The batch; nothing if it would be larger than a batch can say.
-    pub fn finish(self) -> Option<Thinned> {
-        Some(Thinned::sealed(self.header, self.text.finish().bytes?))
+    pub fn finish(self) -> Option<FilteredBatch> {
+        Some(FilteredBatch::finalized(
+            self.header,
+            self.compressor.finish().bytes?,
+        ))
     }
 }
 
-impl Thinned {
+impl FilteredBatch {
     /// What stays of a batch without any of its records.
-    pub fn empty(original: &BatchHeader) -> Thinned {
+    pub fn empty(original: &BatchHeader) -> FilteredBatch {
         let header = BatchHeader {
             attributes: original
                 .attributes
@@ -94,12 +97,12 @@ impl Thinned {
             record_count: 0,
             ..*original
         };
-        Thinned::sealed(header, Vec::new())
+        FilteredBatch::finalized(header, Vec::new())
     }
 
     /// An empty batch that keeps only the offsets, the leader epoch and the timestamp. It belongs to no producer or transaction.
-    pub fn placeholder(original: &BatchHeader) -> Thinned {
-        Thinned::empty(&BatchHeader {
+    pub fn placeholder(original: &BatchHeader) -> FilteredBatch {
+        FilteredBatch::empty(&BatchHeader {
             attributes: Attributes::default().with_timestamp_type(original.attributes.timestamp_type()),
             producer_id: -1,
             producer_epoch: -1,
@@ -108,8 +111,8 @@ impl Thinned {
         })
     }
 
-    fn sealed(mut header: BatchHeader, records: Vec<u8>) -> Thinned {
-        header.seal_over(&records);
-        Thinned { header, records }
+    fn finalized(mut header: BatchHeader, records: Vec<u8>) -> FilteredBatch {
+        header.update_length_and_checksum(&records);
+        FilteredBatch { header, records }
     }
 }

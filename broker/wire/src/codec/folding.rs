@@ -9,10 +9,10 @@ use super::kind::Codec;
 use super::{compress, gzip, lz4, snappy, zstd};
 
 /// Texts up to this size are compressed at once: an encoder that knows the whole is faster, and does better.
-const AT_ONCE_MAX: usize = 1 << 20;
+const ONE_SHOT_MAX: usize = 1 << 20;
 
 /// A text that is being compressed.
-pub struct Folding {
+pub struct Compressor {
     codec: Codec,
     level: Option<i32>,
     limit: usize,
@@ -21,31 +21,31 @@ pub struct Folding {
 
 enum State {
     /// Everything so far.
-    Short(Vec<u8>),
-    Plain(Kept),
-    Gzip(Box<GzEncoder<Kept>>),
-    Snappy(Kept),
-    Lz4(Box<FrameEncoder<Kept>>),
-    Zstd(Box<::zstd::stream::write::Encoder<'static, Kept>>),
+    Buffered(Vec<u8>),
+    Plain(LimitedSink),
+    Gzip(Box<GzEncoder<LimitedSink>>),
+    Snappy(LimitedSink),
+    Lz4(Box<FrameEncoder<LimitedSink>>),
+    Zstd(Box<::zstd::stream::write::Encoder<'static, LimitedSink>>),
 }
 
 /// What a text became.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Folded {
+pub struct Compressed {
     /// How many bytes there are.
     pub size: usize,
     /// They, unless there are more than the limit.
     pub bytes: Option<Vec<u8>>,
 }
 
-impl Folding {
+impl Compressor {
     /// An empty text. More than `limit` bytes are counted, and not kept. `level` as in [`super::compress`].
-    pub fn new(codec: Codec, level: Option<i32>, limit: usize) -> Folding {
-        Folding {
+    pub fn new(codec: Codec, level: Option<i32>, limit: usize) -> Compressor {
+        Compressor {
             codec,
             level,
             limit,
-            state: State::Short(Vec::new()),
+            state: State::Buffered(Vec::new()),
         }
     }
 
@@ -54,43 +54,43 @@ impl Folding {
     /// # Panics
     /// Never in practice: compressing into memory has no way to fail.
     pub fn append(&mut self, plain: &[u8]) {
-        if let State::Short(text) = &mut self.state {
-            if text.len() + plain.len() <= AT_ONCE_MAX {
+        if let State::Buffered(text) = &mut self.state {
+            if text.len() + plain.len() <= ONE_SHOT_MAX {
                 text.extend_from_slice(plain);
                 return;
             }
             let text = std::mem::take(text);
-            self.state = self.long();
+            self.state = self.streaming_state();
             self.write(&text);
         }
         self.write(plain);
     }
 
-    fn long(&self) -> State {
-        let mut kept = Kept {
+    fn streaming_state(&self) -> State {
+        let mut sink = LimitedSink {
             size: 0,
             limit: self.limit,
             bytes: Vec::new(),
         };
         match self.codec {
-            Codec::None => State::Plain(kept),
-            Codec::Gzip => State::Gzip(Box::new(gzip::encoder(self.level, kept))),
+            Codec::None => State::Plain(sink),
+            Codec::Gzip => State::Gzip(Box::new(gzip::encoder(self.level, sink))),
             Codec::Snappy => {
-                kept.put(&snappy::HEADER);
-                State::Snappy(kept)
+                sink.put(&snappy::HEADER);
+                State::Snappy(sink)
             }
-            Codec::Lz4 => State::Lz4(Box::new(lz4::encoder(kept))),
-            Codec::Zstd => State::Zstd(Box::new(zstd::encoder(self.level, kept))),
+            Codec::Lz4 => State::Lz4(Box::new(lz4::encoder(sink))),
+            Codec::Zstd => State::Zstd(Box::new(zstd::encoder(self.level, sink))),
         }
     }
 
     fn write(&mut self, plain: &[u8]) {
         let written = match &mut self.state {
-            State::Short(text) => text.write_all(plain),
-            State::Plain(kept) => kept.write_all(plain),
+            State::Buffered(text) => text.write_all(plain),
+            State::Plain(sink) => sink.write_all(plain),
             State::Gzip(encoder) => encoder.write_all(plain),
-            State::Snappy(kept) => {
-                snappy::each_block(plain, |part| kept.put(part));
+            State::Snappy(sink) => {
+                snappy::each_block(plain, |part| sink.put(part));
                 Ok(())
             }
             State::Lz4(encoder) => encoder.write_all(plain),
@@ -102,38 +102,38 @@ impl Folding {
     /// The text is whole.
     ///
     /// # Panics
-    /// Never in practice, see [`Folding::append`].
-    pub fn finish(self) -> Folded {
-        let kept = match self.state {
-            State::Short(text) => {
+    /// Never in practice, see [`Compressor::append`].
+    pub fn finish(self) -> Compressed {
+        let sink = match self.state {
+            State::Buffered(text) => {
                 let bytes = match self.codec {
                     Codec::None => text,
                     codec => compress(codec, self.level, &text),
                 };
                 let size = bytes.len();
                 let bytes = (size <= self.limit).then_some(bytes);
-                return Folded { size, bytes };
+                return Compressed { size, bytes };
             }
-            State::Plain(kept) | State::Snappy(kept) => kept,
+            State::Plain(sink) | State::Snappy(sink) => sink,
             State::Gzip(encoder) => encoder.finish().expect("memory takes everything"),
             State::Lz4(encoder) => encoder.finish().expect("memory takes everything"),
             State::Zstd(encoder) => encoder.finish().expect("memory takes everything"),
         };
-        Folded {
-            size: kept.size,
-            bytes: (kept.size <= kept.limit).then_some(kept.bytes),
+        Compressed {
+            size: sink.size,
+            bytes: (sink.size <= sink.limit).then_some(sink.bytes),
         }
     }
 }
 
 /// What came out of an encoder.
-struct Kept {
+struct LimitedSink {
     size: usize,
     limit: usize,
     bytes: Vec<u8>,
 }
 
-impl Kept {
+impl LimitedSink {
     fn put(&mut self, part: &[u8]) {
         self.size += part.len();
         if self.size <= self.limit {
@@ -144,7 +144,7 @@ impl Kept {
     }
 }
 
-impl Write for Kept {
+impl Write for LimitedSink {
     fn write(&mut self, part: &[u8]) -> io::Result<usize> {
         self.put(part);
         Ok(part.len())

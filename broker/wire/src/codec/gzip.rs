@@ -6,7 +6,7 @@ use flate2::Compression;
 use flate2::bufread::MultiGzDecoder;
 use flate2::write::GzEncoder;
 
-use super::budget::{Budget, PIECE};
+use super::budget::{Budget, CHUNK_SIZE};
 use super::kind::{Codec, CodecError};
 
 /// Everything that the decoder gives, a piece at a time.
@@ -20,12 +20,12 @@ impl<'a> Members<'a> {
 
     pub(super) fn append_next(&mut self, budget: &mut Budget, plain: &mut Vec<u8>) -> Result<(), CodecError> {
         // One byte more tells a full budget from one that does not suffice.
-        let most = budget.left().saturating_add(1).min(PIECE);
+        let most = budget.remaining().saturating_add(1).min(CHUNK_SIZE);
         let given = (&mut self.0)
             .take(most as u64)
             .read_to_end(plain)
-            .map_err(|error| Codec::Gzip.broken(error))?;
-        budget.spend(given)
+            .map_err(|error| Codec::Gzip.corrupt(error))?;
+        budget.consume(given)
     }
 }
 

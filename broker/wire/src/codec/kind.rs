@@ -5,6 +5,7 @@ use std::fmt;
 /// A codec, as the attributes of a batch name it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
+#[doc(alias = "CompressionType")]
 pub enum Codec {
     /// Not compressed.
     None = 0,
@@ -44,8 +45,8 @@ impl Codec {
     }
 
     /// Says that the bytes are not what this codec makes.
-    pub(super) fn broken(self, what: impl fmt::Display) -> CodecError {
-        CodecError::Broken {
+    pub(super) fn corrupt(self, what: impl fmt::Display) -> CodecError {
+        CodecError::Corrupt {
             codec: self,
             what: what.to_string(),
         }
@@ -71,7 +72,7 @@ pub enum CodecError {
     },
     /// They are not what the codec makes.
     #[error("{codec}: {what}")]
-    Broken {
+    Corrupt {
         /// The codec.
         codec: Codec,
         /// What the decoder said.

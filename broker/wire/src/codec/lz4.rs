@@ -39,15 +39,15 @@ struct Frame {
 /// The blocks of one frame of format version 1 with independent blocks, which is all that Kafka takes. As in Kafka, what
 /// the header says of the content's size and checksum is not compared, and bytes behind the frame do not matter.
 #[derive(Debug)]
-pub(super) struct LzBlocks<'a> {
+pub(super) struct Lz4Blocks<'a> {
     /// Absent before the header was read.
     frame: Option<Frame>,
     left: &'a [u8],
 }
 
-impl<'a> LzBlocks<'a> {
-    pub(super) fn new(stored: &'a [u8]) -> LzBlocks<'a> {
-        LzBlocks {
+impl<'a> Lz4Blocks<'a> {
+    pub(super) fn new(stored: &'a [u8]) -> Lz4Blocks<'a> {
+        Lz4Blocks {
             frame: None,
             left: stored,
         }
@@ -69,9 +69,9 @@ impl<'a> LzBlocks<'a> {
                 return Ok(());
             };
             if field & NOT_COMPRESSED == 0 {
-                expand(stored, frame.block_size_max, budget, plain)?;
+                decompress_block(stored, frame.block_size_max, budget, plain)?;
             } else {
-                budget.spend(stored.len())?;
+                budget.consume(stored.len())?;
                 plain.extend_from_slice(stored);
             }
         }
@@ -80,7 +80,7 @@ impl<'a> LzBlocks<'a> {
 
     /// The next block and its size field; none at the end mark.
     fn next_block(&mut self, frame: Frame) -> Result<Option<(u32, &'a [u8])>, CodecError> {
-        let (size, rest) = self.left.split_first_chunk::<4>().ok_or_else(cut_off)?;
+        let (size, rest) = self.left.split_first_chunk::<4>().ok_or_else(truncated)?;
         let field = u32::from_le_bytes(*size);
         if field == 0 {
             // It stays, and is met again whenever more is asked for.
@@ -88,13 +88,13 @@ impl<'a> LzBlocks<'a> {
         }
         let size = (field & !NOT_COMPRESSED) as usize;
         if size > frame.block_size_max {
-            return Err(Codec::Lz4.broken(format!("a block of {size} bytes")));
+            return Err(Codec::Lz4.corrupt(format!("a block of {size} bytes")));
         }
-        let (stored, mut rest) = rest.split_at_checked(size).ok_or_else(cut_off)?;
+        let (stored, mut rest) = rest.split_at_checked(size).ok_or_else(truncated)?;
         if frame.block_checksums {
-            let (checksum, behind) = rest.split_first_chunk::<4>().ok_or_else(cut_off)?;
+            let (checksum, behind) = rest.split_first_chunk::<4>().ok_or_else(truncated)?;
             if u32::from_le_bytes(*checksum) != XxHash32::oneshot(0, stored) {
-                return Err(Codec::Lz4.broken("a block with a wrong checksum"));
+                return Err(Codec::Lz4.corrupt("a block with a wrong checksum"));
             }
             rest = behind;
         }
@@ -106,23 +106,23 @@ impl<'a> LzBlocks<'a> {
 fn header(stored: &[u8]) -> Result<(Frame, &[u8]), CodecError> {
     let described = stored
         .strip_prefix(&MAGIC)
-        .ok_or_else(|| Codec::Lz4.broken("no LZ4 frame"))?;
+        .ok_or_else(|| Codec::Lz4.corrupt("no LZ4 frame"))?;
     let [flags, class, ..] = *described else {
-        return Err(cut_off());
+        return Err(truncated());
     };
     if flags & VERSION_MASK != VERSION || flags & INDEPENDENT == 0 || flags & RESERVED != 0 {
-        return Err(Codec::Lz4.broken(format!("frame flags {flags:#04x}")));
+        return Err(Codec::Lz4.corrupt(format!("frame flags {flags:#04x}")));
     }
     // Classes 4 to 7 are 64 KiB, 256 KiB, 1 MiB and 4 MiB.
     let block_size_max = match class {
         0x40 | 0x50 | 0x60 | 0x70 => 1 << (8 + 2 * (class >> 4)),
-        _ => return Err(Codec::Lz4.broken(format!("block size class {class:#04x}"))),
+        _ => return Err(Codec::Lz4.corrupt(format!("block size class {class:#04x}"))),
     };
     let size = if flags & CONTENT_SIZE == 0 { 2 } else { 10 };
-    let (described, rest) = described.split_at_checked(size).ok_or_else(cut_off)?;
-    let (checksum, blocks) = rest.split_first().ok_or_else(cut_off)?;
+    let (described, rest) = described.split_at_checked(size).ok_or_else(truncated)?;
+    let (checksum, blocks) = rest.split_first().ok_or_else(truncated)?;
     if *checksum != (XxHash32::oneshot(0, described) >> 8) as u8 {
-        return Err(Codec::Lz4.broken("a header with a wrong checksum"));
+        return Err(Codec::Lz4.corrupt("a header with a wrong checksum"));
     }
     let frame = Frame {
         block_size_max,
@@ -132,7 +132,7 @@ fn header(stored: &[u8]) -> Result<(Frame, &[u8]), CodecError> {
 }
 
 /// Appends what a compressed block holds.
-fn expand(
+fn decompress_block(
     stored: &[u8],
     block_size_max: usize,
     budget: &mut Budget,
@@ -140,19 +140,21 @@ fn expand(
 ) -> Result<(), CodecError> {
     let start = plain.len();
     let possible = block_size_max.min(stored.len().saturating_mul(EXPANSION_MAX));
-    plain.resize(start + possible.min(budget.left()), 0);
+    plain.resize(start + possible.min(budget.remaining()), 0);
     match block::decompress_into(stored, &mut plain[start..]) {
         Ok(written) => {
             plain.truncate(start + written);
-            budget.spend(written)
+            budget.consume(written)
         }
-        Err(block::DecompressError::OutputTooSmall { .. }) if budget.left() < possible => Err(budget.over()),
-        Err(error) => Err(Codec::Lz4.broken(error)),
+        Err(block::DecompressError::OutputTooSmall { .. }) if budget.remaining() < possible => {
+            Err(budget.exceeded())
+        }
+        Err(error) => Err(Codec::Lz4.corrupt(error)),
     }
 }
 
-fn cut_off() -> CodecError {
-    Codec::Lz4.broken("a frame that is cut off")
+fn truncated() -> CodecError {
+    Codec::Lz4.corrupt("a frame that is cut off")
 }
 
 /// Blocks of 64 KiB, independent, no checksums.

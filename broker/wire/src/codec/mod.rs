@@ -1,6 +1,6 @@
 //! The compression codecs of record batches. Decompression never gives more than a budget that the caller sets, and
-//! never reserves more memory than a small multiple of what came in before output is there to fill it. [`Unfolding`]
-//! and [`Folding`] work piece by piece, for what need not be in memory as a whole.
+//! never reserves more memory than a small multiple of what came in before output is there to fill it. [`Decompressor`]
+//! and [`Compressor`] work piece by piece, for what need not be in memory as a whole.
 
 mod budget;
 mod folding;
@@ -14,9 +14,9 @@ mod zstd;
 
 use bytes::Bytes;
 
-pub use folding::{Folded, Folding};
+pub use folding::{Compressed, Compressor};
 pub use kind::{Codec, CodecError};
-pub use unfolding::Unfolding;
+pub use unfolding::Decompressor;
 
 /// What a first output buffer holds at most for each byte of input.
 const EXPANSION_GUESS: usize = 4;
@@ -32,10 +32,10 @@ pub fn decompress(codec: Codec, stored: &[u8], budget: usize) -> Result<Bytes, C
         Codec::None | Codec::Snappy | Codec::Lz4 => 0,
     };
     let mut plain = Vec::with_capacity(guessed.min(budget));
-    let mut unfolding = Unfolding::new(codec, stored, budget);
+    let mut decompressor = Decompressor::new(codec, stored, budget);
     loop {
         let before = plain.len();
-        unfolding.append_next(&mut plain)?;
+        decompressor.append_next(&mut plain)?;
         if plain.len() == before {
             return Ok(Bytes::from(plain));
         }

@@ -16,7 +16,7 @@ const BLOCK_SIZE: usize = 32 * 1024;
 /// A copy takes three bytes for at most 64, so a block never says more than this for each of its bytes and tells the truth.
 const EXPANSION_MAX: usize = 32;
 /// A block that gives more than this is decompressed piece by piece.
-const AT_ONCE_MAX: usize = 4 << 20;
+const ONE_SHOT_MAX: usize = 4 << 20;
 
 /// The blocks of a text, one after another.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ impl<'a> SnappyBlocks<'a> {
         while plain.len() == before {
             if let Some(large) = &mut self.large {
                 large.append_next(plain)?;
-                budget.spend(plain.len() - before)?;
+                budget.consume(plain.len() - before)?;
                 if plain.len() == before {
                     self.large = None;
                 }
@@ -75,14 +75,14 @@ impl<'a> SnappyBlocks<'a> {
             self.left = self
                 .left
                 .get(HEADER_SIZE..)
-                .ok_or_else(|| Codec::Snappy.broken("a header that is cut off"))?;
+                .ok_or_else(|| Codec::Snappy.corrupt("a header that is cut off"))?;
         }
         if self.left.is_empty() {
             return Ok(None);
         }
-        let (size, rest) = self.left.split_first_chunk::<4>().ok_or_else(cut_off)?;
-        let size = usize::try_from(i32::from_be_bytes(*size)).map_err(|_| cut_off())?;
-        let (block, rest) = rest.split_at_checked(size).ok_or_else(cut_off)?;
+        let (size, rest) = self.left.split_first_chunk::<4>().ok_or_else(truncated)?;
+        let size = usize::try_from(i32::from_be_bytes(*size)).map_err(|_| truncated())?;
+        let (block, rest) = rest.split_at_checked(size).ok_or_else(truncated)?;
         self.left = rest;
         Ok(Some(block))
     }
@@ -95,14 +95,14 @@ impl<'a> SnappyBlocks<'a> {
         plain: &mut Vec<u8>,
     ) -> Result<(), CodecError> {
         let codec = Codec::Snappy;
-        let size = snap::raw::decompress_len(stored).map_err(|error| codec.broken(error))?;
+        let size = snap::raw::decompress_len(stored).map_err(|error| codec.corrupt(error))?;
         if size > stored.len().saturating_mul(EXPANSION_MAX) {
-            return Err(codec.broken(format!("a block of {} bytes that says {size}", stored.len())));
+            return Err(codec.corrupt(format!("a block of {} bytes that says {size}", stored.len())));
         }
-        if size > budget.left() {
-            return Err(budget.over());
+        if size > budget.remaining() {
+            return Err(budget.exceeded());
         }
-        if AT_ONCE_MAX < size {
+        if ONE_SHOT_MAX < size {
             // The size is a varint of as many bytes as it needs, or more.
             let behind = stored
                 .iter()
@@ -115,14 +115,14 @@ impl<'a> SnappyBlocks<'a> {
         plain.resize(start + size, 0);
         let written = snap::raw::Decoder::new()
             .decompress(stored, &mut plain[start..])
-            .map_err(|error| codec.broken(error))?;
+            .map_err(|error| codec.corrupt(error))?;
         plain.truncate(start + written);
-        budget.spend(written)
+        budget.consume(written)
     }
 }
 
-fn cut_off() -> CodecError {
-    Codec::Snappy.broken("a block that is cut off")
+fn truncated() -> CodecError {
+    Codec::Snappy.corrupt("a block that is cut off")
 }
 
 /// What a text begins with: the magic, the version and the oldest one that can read it, 1 both.

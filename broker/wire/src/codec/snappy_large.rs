@@ -7,7 +7,7 @@
 //!   1  repeat 4 to 11 bytes, offset of 11 bits     2, 3  repeat 1 to 64 bytes, offset of 16 or 32 bits
 //! ```
 
-use super::budget::PIECE;
+use super::budget::CHUNK_SIZE;
 use super::kind::{Codec, CodecError};
 
 /// How far back a repetition may point: encoders work in parts of this size.
@@ -40,12 +40,12 @@ impl<'a> LargeBlock<'a> {
         let old = self.recent.len().saturating_sub(HISTORY);
         self.recent.drain(..old);
         let start = self.recent.len();
-        while self.recent.len() - start < PIECE && !(self.stored.is_empty() && self.literal == 0) {
+        while self.recent.len() - start < CHUNK_SIZE && !(self.stored.is_empty() && self.literal == 0) {
             let before = self.recent.len();
             if self.literal == 0 {
-                self.part()?;
+                self.decode_element()?;
             } else {
-                let size = self.literal.min(PIECE);
+                let size = self.literal.min(CHUNK_SIZE);
                 let bytes = self.take(size)?;
                 self.recent.extend_from_slice(bytes);
                 self.literal -= size;
@@ -53,30 +53,30 @@ impl<'a> LargeBlock<'a> {
             self.left = self
                 .left
                 .checked_sub(self.recent.len() - before)
-                .ok_or_else(|| Codec::Snappy.broken("a block with more than it says"))?;
+                .ok_or_else(|| Codec::Snappy.corrupt("a block with more than it says"))?;
         }
         if self.recent.len() == start && 0 < self.left {
-            return Err(Codec::Snappy.broken("a block with less than it says"));
+            return Err(Codec::Snappy.corrupt("a block with less than it says"));
         }
         plain.extend_from_slice(&self.recent[start..]);
         Ok(())
     }
 
     /// Reads a tag, and repeats what it asks for.
-    fn part(&mut self) -> Result<(), CodecError> {
-        let tag = self.number(1)?;
+    fn decode_element(&mut self) -> Result<(), CodecError> {
+        let tag = self.read_le(1)?;
         let high = tag >> 2;
         let (size, offset) = match tag & 3 {
             0 => {
-                self.literal = 1 + if high < 60 { high } else { self.number(high - 59)? };
+                self.literal = 1 + if high < 60 { high } else { self.read_le(high - 59)? };
                 return Ok(());
             }
-            1 => (4 + (high & 7), ((tag >> 5) << 8) | self.number(1)?),
-            2 => (1 + high, self.number(2)?),
-            _ => (1 + high, self.number(4)?),
+            1 => (4 + (high & 7), ((tag >> 5) << 8) | self.read_le(1)?),
+            2 => (1 + high, self.read_le(2)?),
+            _ => (1 + high, self.read_le(4)?),
         };
         let from = self.recent.len().checked_sub(offset).filter(|_| 0 < offset);
-        let from = from.ok_or_else(|| Codec::Snappy.broken("a repetition of what is not there"))?;
+        let from = from.ok_or_else(|| Codec::Snappy.corrupt("a repetition of what is not there"))?;
         // What is repeated may begin before its own end.
         for at in from..from + size {
             self.recent.push(self.recent[at]);
@@ -84,7 +84,7 @@ impl<'a> LargeBlock<'a> {
         Ok(())
     }
 
-    fn number(&mut self, size: usize) -> Result<usize, CodecError> {
+    fn read_le(&mut self, size: usize) -> Result<usize, CodecError> {
         let bytes = self.take(size)?;
         Ok(bytes
             .iter()
@@ -96,7 +96,7 @@ impl<'a> LargeBlock<'a> {
         let (taken, rest) = self
             .stored
             .split_at_checked(size)
-            .ok_or_else(|| Codec::Snappy.broken("a block that is cut off"))?;
+            .ok_or_else(|| Codec::Snappy.corrupt("a block that is cut off"))?;
         self.stored = rest;
         Ok(taken)
     }

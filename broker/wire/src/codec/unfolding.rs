@@ -3,13 +3,13 @@
 use super::budget::Budget;
 use super::gzip::Members;
 use super::kind::{Codec, CodecError};
-use super::lz4::LzBlocks;
+use super::lz4::Lz4Blocks;
 use super::snappy::SnappyBlocks;
 use super::zstd::Frames;
 
 /// Compressed bytes that are being decompressed.
 #[derive(Debug)]
-pub struct Unfolding<'a> {
+pub struct Decompressor<'a> {
     budget: Budget,
     source: Source<'a>,
 }
@@ -19,21 +19,21 @@ enum Source<'a> {
     Plain(&'a [u8]),
     Gzip(Box<Members<'a>>),
     Snappy(SnappyBlocks<'a>),
-    Lz4(LzBlocks<'a>),
+    Lz4(Lz4Blocks<'a>),
     Zstd(Frames<'a>),
 }
 
-impl<'a> Unfolding<'a> {
+impl<'a> Decompressor<'a> {
     /// Begins with `stored`, which may give at most `budget` bytes.
-    pub fn new(codec: Codec, stored: &'a [u8], budget: usize) -> Unfolding<'a> {
+    pub fn new(codec: Codec, stored: &'a [u8], budget: usize) -> Decompressor<'a> {
         let source = match codec {
             Codec::None => Source::Plain(stored),
             Codec::Gzip => Source::Gzip(Box::new(Members::new(stored))),
             Codec::Snappy => Source::Snappy(SnappyBlocks::new(stored)),
-            Codec::Lz4 => Source::Lz4(LzBlocks::new(stored)),
+            Codec::Lz4 => Source::Lz4(Lz4Blocks::new(stored)),
             Codec::Zstd => Source::Zstd(Frames::new(stored)),
         };
-        Unfolding {
+        Decompressor {
             budget: Budget::new(codec, budget),
             source,
         }
@@ -47,7 +47,7 @@ impl<'a> Unfolding<'a> {
         let budget = &mut self.budget;
         match &mut self.source {
             Source::Plain(stored) => {
-                budget.spend(stored.len())?;
+                budget.consume(stored.len())?;
                 plain.extend_from_slice(std::mem::take(stored));
                 Ok(())
             }

@@ -1,7 +1,7 @@
 //! Zstandard frames. A context is kept per thread: making one costs as much as a small batch.
 //!
 //! A decoder keeps as much of its output as the window of the frame says, and so a few bytes could ask for a lot of
-//! memory. Windows up to [`WINDOW_FREE`] are what encoders choose by themselves; the highest levels choose larger ones
+//! memory. Windows up to [`WINDOW_UNRESTRICTED_MAX`] are what encoders choose by themselves; the highest levels choose larger ones
 //! whatever the size of the text, and those are taken as long as the text is short.
 
 use std::cell::RefCell;
@@ -12,17 +12,17 @@ use ::zstd::stream::raw::{Decoder, InBuffer, Operation, OutBuffer};
 use ::zstd::stream::write::Encoder;
 use ::zstd::{DEFAULT_COMPRESSION_LEVEL, bulk};
 
-use super::budget::{Budget, PIECE};
+use super::budget::{Budget, CHUNK_SIZE};
 use super::kind::{Codec, CodecError};
 
 /// The largest window of a frame of any length, in bytes: levels up to 19 have no larger one.
-const WINDOW_FREE: u64 = 8 << 20;
+const WINDOW_UNRESTRICTED_MAX: u64 = 8 << 20;
 /// The largest window at all: that of level 22.
 const WINDOW_MAX: u64 = 128 << 20;
-/// What a frame with a window above [`WINDOW_FREE`] may hold, in bytes.
+/// What a frame with a window above [`WINDOW_UNRESTRICTED_MAX`] may hold, in bytes.
 const LARGE_WINDOW_CONTENT_MAX: u64 = 32 << 20;
 /// A decoder that filled a larger window than this is not kept.
-const KEPT_MAX: u64 = 2 << 20;
+const CACHED_DECODER_WINDOW_MAX: u64 = 2 << 20;
 
 const MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 /// In the byte behind the magic: the content is the window, and its size stands where that of the window would.
@@ -47,7 +47,7 @@ pub(super) struct Frames<'a> {
 #[derive(Debug)]
 struct Frame {
     window: u64,
-    given: u64,
+    decompressed: u64,
 }
 
 impl<'a> Frames<'a> {
@@ -62,12 +62,12 @@ impl<'a> Frames<'a> {
 
     pub(super) fn append_next(&mut self, budget: &mut Budget, plain: &mut Vec<u8>) -> Result<(), CodecError> {
         if self.frame.is_none() && self.stored.is_empty() {
-            self.give_back();
+            self.release_decoder();
             return Ok(());
         }
         let mut decoder = match self.decoder.take().or_else(|| DECODER.take()) {
             Some(decoder) => decoder,
-            None => Decoder::new().map_err(|error| Codec::Zstd.broken(error))?,
+            None => Decoder::new().map_err(|error| Codec::Zstd.corrupt(error))?,
         };
         // A decoder that fails in the middle of a frame is thrown away.
         self.run(&mut decoder, budget, plain)?;
@@ -82,30 +82,30 @@ impl<'a> Frames<'a> {
         budget: &mut Budget,
         plain: &mut Vec<u8>,
     ) -> Result<(), CodecError> {
-        let broken = |error| Codec::Zstd.broken(error);
+        let corrupt = |error| Codec::Zstd.corrupt(error);
         while self.frame.is_some() || !self.stored.is_empty() {
             let frame = match &mut self.frame {
                 Some(frame) => frame,
                 none => none.insert(Frame::begin(self.stored)?),
             };
             if plain.len() == plain.capacity() {
-                plain.reserve(budget.left().saturating_add(1).min(PIECE));
+                plain.reserve(budget.remaining().saturating_add(1).min(CHUNK_SIZE));
             }
             let before = plain.len();
             let mut input = InBuffer::around(self.stored);
             let mut output = OutBuffer::around_pos(plain, before);
-            let hint = decoder.run(&mut input, &mut output).map_err(broken)?;
+            let hint = decoder.run(&mut input, &mut output).map_err(corrupt)?;
             let read = input.pos();
             self.stored = &self.stored[read..];
             let given = plain.len() - before;
-            budget.spend(given)?;
-            frame.gave(given)?;
+            budget.consume(given)?;
+            frame.record_output(given)?;
             if hint == 0 {
-                self.filled = self.filled.max(frame.window.min(frame.given));
+                self.filled = self.filled.max(frame.window.min(frame.decompressed));
                 self.frame = None;
-                decoder.reinit().map_err(broken)?;
+                decoder.reinit().map_err(corrupt)?;
             } else if (read, given) == (0, 0) {
-                return Err(Codec::Zstd.broken("a frame that is cut off"));
+                return Err(Codec::Zstd.corrupt("a frame that is cut off"));
             }
             if given > 0 {
                 return Ok(());
@@ -115,9 +115,9 @@ impl<'a> Frames<'a> {
     }
 
     /// Keeps the decoder for the next one on this thread.
-    fn give_back(&mut self) {
+    fn release_decoder(&mut self) {
         let decoder = self.decoder.take();
-        if self.filled <= KEPT_MAX && decoder.is_some() {
+        if self.filled <= CACHED_DECODER_WINDOW_MAX && decoder.is_some() {
             DECODER.set(decoder);
         }
     }
@@ -134,17 +134,20 @@ impl Frame {
         // Where the header is broken or cut off, the decoder says so.
         let window = window(stored).unwrap_or(0);
         if WINDOW_MAX < window {
-            return Err(Codec::Zstd.broken(format!(
+            return Err(Codec::Zstd.corrupt(format!(
                 "a window of {window} bytes, and at most {WINDOW_MAX} are taken; level 19 and those below have smaller ones"
             )));
         }
-        Ok(Frame { window, given: 0 })
+        Ok(Frame {
+            window,
+            decompressed: 0,
+        })
     }
 
-    fn gave(&mut self, size: usize) -> Result<(), CodecError> {
-        self.given += size as u64;
-        if WINDOW_FREE < self.window && LARGE_WINDOW_CONTENT_MAX < self.given {
-            return Err(Codec::Zstd.broken(format!(
+    fn record_output(&mut self, size: usize) -> Result<(), CodecError> {
+        self.decompressed += size as u64;
+        if WINDOW_UNRESTRICTED_MAX < self.window && LARGE_WINDOW_CONTENT_MAX < self.decompressed {
+            return Err(Codec::Zstd.corrupt(format!(
                 "a window of {} bytes, and more than {LARGE_WINDOW_CONTENT_MAX} bytes when decompressed; level 19 and \
                  those below have smaller windows",
                 self.window

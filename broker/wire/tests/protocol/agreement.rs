@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Encodable, Message as TheirMessage};
 use wire::{ApiVersion, Message, Reader, Writer};
 
-use crate::dice::Dice;
+use crate::dice::Rng;
 use crate::samples;
 use crate::schema::Api;
 
@@ -13,12 +13,12 @@ const SAMPLES: u64 = 60;
 
 /// What happened while one message type was compared.
 #[derive(Default)]
-struct Compared {
+struct ComparisonCounts {
     with_schema: usize,
-    with_others: usize,
+    with_reference: usize,
 }
 
-fn ours<M: Message>(bytes: &[u8], version: i16) -> Vec<u8> {
+fn round_trip<M: Message>(bytes: &[u8], version: i16) -> Vec<u8> {
     let mut reader = Reader::new(Bytes::copy_from_slice(bytes));
     let message = M::decode(ApiVersion(version), &mut reader).unwrap();
     assert_eq!(
@@ -36,7 +36,7 @@ fn encode<M: Message>(message: &M, version: i16) -> Vec<u8> {
     writer.finish().unwrap().into_bytes().to_vec()
 }
 
-fn theirs<T: Encodable + Decodable>(bytes: &[u8], version: i16) -> Vec<u8> {
+fn reference_round_trip<T: Encodable + Decodable>(bytes: &[u8], version: i16) -> Vec<u8> {
     let mut left = Bytes::copy_from_slice(bytes);
     let message = T::decode(&mut left, version).unwrap();
     assert!(left.is_empty(), "they leave {left:02x?} of {bytes:02x?}");
@@ -46,23 +46,23 @@ fn theirs<T: Encodable + Decodable>(bytes: &[u8], version: i16) -> Vec<u8> {
 }
 
 /// Our bytes come back from our code, in every version.
-fn compare_with_schema<M: Message>(message: &crate::schema::Message, compared: &mut Compared) {
+fn compare_with_schema<M: Message>(message: &crate::schema::Message, counts: &mut ComparisonCounts) {
     for version in message.versions.first..=message.versions.last {
         for seed in 0..SAMPLES {
-            let bytes = samples::body(message, version, &mut Dice::new(seed));
+            let bytes = samples::body(message, version, &mut Rng::new(seed));
             assert_eq!(
-                ours::<M>(&bytes, version),
+                round_trip::<M>(&bytes, version),
                 bytes,
                 "{} v{version}, seed {seed}",
                 M::NAME
             );
-            compared.with_schema += 1;
+            counts.with_schema += 1;
         }
     }
 }
 
 /// The same bytes come back from their code, in every version that they know, and the defaults are the same bytes.
-fn compare_with_others<M, T>(message: &crate::schema::Message, compared: &mut Compared)
+fn compare_with_reference<M, T>(message: &crate::schema::Message, counts: &mut ComparisonCounts)
 where
     M: Message,
     T: Encodable + Decodable + TheirMessage + Default,
@@ -80,14 +80,14 @@ where
             M::NAME
         );
         for seed in 0..SAMPLES {
-            let bytes = samples::body(message, version, &mut Dice::new(seed));
+            let bytes = samples::body(message, version, &mut Rng::new(seed));
             assert_eq!(
-                theirs::<T>(&bytes, version),
+                reference_round_trip::<T>(&bytes, version),
                 bytes,
                 "{} v{version}, seed {seed}",
                 M::NAME
             );
-            compared.with_others += 1;
+            counts.with_reference += 1;
         }
     }
 }
@@ -99,33 +99,33 @@ fn api<'a>(apis: &'a [Api], name: &str) -> &'a Api {
 #[test]
 fn every_message_of_a_schema_is_read_and_written_back_to_the_same_bytes() {
     let apis = samples::apis();
-    let mut compared = Compared::default();
+    let mut counts = ComparisonCounts::default();
     macro_rules! compare {
         ($name:ident, $request:path, $response:path) => {
             let both = api(&apis, stringify!($name));
-            compare_with_schema::<$request>(&both.request, &mut compared);
-            compare_with_schema::<$response>(&both.response, &mut compared);
+            compare_with_schema::<$request>(&both.request, &mut counts);
+            compare_with_schema::<$response>(&both.response, &mut counts);
         };
     }
     wire::for_each_api!(compare);
     assert_eq!(apis.len(), wire::ApiKey::ALL.len());
     assert!(
-        compared.with_schema > 30_000,
+        counts.with_schema > 30_000,
         "only {} messages were compared",
-        compared.with_schema
+        counts.with_schema
     );
 }
 
 macro_rules! known_to_both {
     ($($name:ident $request:ident $response:ident,)*) => {
         /// The messages that the other implementation has too.
-        fn compare_all(apis: &[Api], compared: &mut Compared) {
+        fn compare_all(apis: &[Api], compared: &mut ComparisonCounts) {
             $(
                 let both = api(apis, stringify!($name));
-                compare_with_others::<wire::messages::$request, kafka_protocol::messages::$request>(
+                compare_with_reference::<wire::messages::$request, kafka_protocol::messages::$request>(
                     &both.request, compared,
                 );
-                compare_with_others::<wire::messages::$response, kafka_protocol::messages::$response>(
+                compare_with_reference::<wire::messages::$response, kafka_protocol::messages::$response>(
                     &both.response, compared,
                 );
             )*
@@ -135,12 +135,12 @@ macro_rules! known_to_both {
 
 #[test]
 fn another_implementation_reads_and_writes_the_same_bytes() {
-    let mut compared = Compared::default();
-    compare_all(&samples::apis(), &mut compared);
+    let mut counts = ComparisonCounts::default();
+    compare_all(&samples::apis(), &mut counts);
     assert!(
-        compared.with_others > 25_000,
+        counts.with_reference > 25_000,
         "only {} messages were compared",
-        compared.with_others
+        counts.with_reference
     );
 }
 

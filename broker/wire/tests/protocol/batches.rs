@@ -4,16 +4,16 @@ use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
 use wire::batch::{
     Attributes, Batch, BatchBuilder, BatchError, BatchHeader, Batches, HEADER_SIZE, ProducerState,
-    TimestampType, seal, set_base_offset, set_leader_epoch,
+    TimestampType, set_base_offset, set_leader_epoch, update_checksum,
 };
 use wire::codec::Codec;
 
 use crate::hex;
-use crate::ledger::peak_of;
+use crate::ledger::measure_peak;
 
 /// One batch per codec, written by the Java client of Kafka 4.4.0: producer 7, epoch 1, sequence 42; the first record has
 /// the key `k`, thirty times `abcdefghij` and the headers h = x and n = null, the second one neither key nor value.
-const BY_KAFKA: [(Codec, &str); 5] = [
+const KAFKA_GOLDEN: [(Codec, &str); 5] = [
     (
         Codec::None,
         "000000000000000000000175ffffffff02f3b492be0000000000010000018bcfe568000000018bcfe5680500000000000000 \
@@ -77,7 +77,7 @@ fn built(codec: Codec) -> Bytes {
 
 #[test]
 fn batches_written_by_kafka_are_read_in_every_codec() {
-    for (codec, bytes) in BY_KAFKA {
+    for (codec, bytes) in KAFKA_GOLDEN {
         let batch = parse(hex(bytes)).unwrap();
         batch.check().unwrap();
         let header = batch.header;
@@ -113,13 +113,13 @@ fn batches_written_by_kafka_are_read_in_every_codec() {
             records[1].value,
         );
         assert_eq!(last, (1, 5, None, None));
-        assert_eq!(records[1].headers.count_left(), 0);
+        assert_eq!(records[1].headers.remaining(), 0);
     }
 }
 
 #[test]
 fn an_uncompressed_batch_is_written_to_the_same_bytes_as_kafka_writes_it() {
-    assert_eq!(built(Codec::None), hex(BY_KAFKA[0].1));
+    assert_eq!(built(Codec::None), hex(KAFKA_GOLDEN[0].1));
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn a_changed_byte_fails_the_checksum_and_a_new_seal_mends_it() {
     bytes[22] ^= 0x10;
     let error = parse(bytes.clone()).unwrap().check().unwrap_err();
     assert!(matches!(error, BatchError::Checksum { .. }));
-    seal(&mut bytes);
+    update_checksum(&mut bytes);
     let batch = parse(bytes).unwrap();
     batch.check().unwrap();
     assert!(batch.header.attributes.is_transactional());
@@ -345,14 +345,14 @@ fn log_append_time_is_in_the_header_and_leaves_the_deltas() {
 }
 
 /// A record as the properties make it: time, key, value, headers.
-type Made = (
+type GeneratedRecord = (
     i64,
     Option<Vec<u8>>,
     Option<Vec<u8>>,
     Vec<(Vec<u8>, Option<Vec<u8>>)>,
 );
 
-fn made() -> impl Strategy<Value = Vec<Made>> {
+fn any_records() -> impl Strategy<Value = Vec<GeneratedRecord>> {
     let bytes = || proptest::collection::vec(any::<u8>(), 0..80);
     let header = (
         proptest::collection::vec(b'a'..=b'z', 0..9),
@@ -367,7 +367,7 @@ fn made() -> impl Strategy<Value = Vec<Made>> {
     proptest::collection::vec(record, 1..30)
 }
 
-fn build(codec: Codec, records: &[Made]) -> Bytes {
+fn build(codec: Codec, records: &[GeneratedRecord]) -> Bytes {
     let mut builder = BatchBuilder::new(codec);
     for (time, key, value, headers) in records {
         let headers: Vec<(&[u8], Option<&[u8]>)> = headers
@@ -379,7 +379,7 @@ fn build(codec: Codec, records: &[Made]) -> Bytes {
     builder.build()
 }
 
-fn read(batch: &Batch) -> Result<Vec<Made>, BatchError> {
+fn read(batch: &Batch) -> Result<Vec<GeneratedRecord>, BatchError> {
     let body = batch.body(BUDGET)?;
     let mut records = Vec::new();
     for record in batch.records(&body) {
@@ -397,14 +397,14 @@ fn read(batch: &Batch) -> Result<Vec<Made>, BatchError> {
 
 proptest! {
     #[test]
-    fn any_records_come_back_from_any_codec(records in made(), codec in 0u8..5) {
+    fn any_records_come_back_from_any_codec(records in any_records(), codec in 0u8..5) {
         let batch = Batch::parse(&build(Codec::from_id(codec).unwrap(), &records)).unwrap();
         batch.check().unwrap();
         prop_assert_eq!(read(&batch).unwrap(), records);
     }
 
     #[test]
-    fn another_implementation_reads_the_same_records(records in made()) {
+    fn another_implementation_reads_the_same_records(records in any_records()) {
         let mut bytes = BytesMut::from(&build(Codec::None, &records)[..]);
         let theirs = kafka_protocol::records::RecordBatchDecoder::decode(&mut bytes.split().freeze()).unwrap();
         prop_assert_eq!(theirs.records.len(), records.len());
@@ -421,7 +421,7 @@ proptest! {
 
     #[test]
     fn damaged_batches_cost_no_panic_and_little_memory(
-        records in made(),
+        records in any_records(),
         codec in 0u8..5,
         damage in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6),
     ) {
@@ -432,7 +432,7 @@ proptest! {
             bytes[at] = value;
         }
         let batch = parse(bytes).unwrap();
-        let (result, peak) = peak_of(|| batch.body(1 << 16).map(|body| batch.records(&body).count()));
+        let (result, peak) = measure_peak(|| batch.body(1 << 16).map(|body| batch.records(&body).count()));
         // The LZ4 decoder of a block of 4 MiB, as a header may say, takes the most.
         prop_assert!(peak < 12 << 20, "{peak} bytes of memory");
         if let Ok(count) = result {

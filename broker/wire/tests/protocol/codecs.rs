@@ -3,7 +3,7 @@
 use wire::codec::{Codec, CodecError, compress, decompress};
 
 use crate::hex;
-use crate::ledger::peak_of;
+use crate::ledger::measure_peak;
 
 const KIB: usize = 1024;
 
@@ -19,8 +19,8 @@ fn is_over_budget<T>(result: &Result<T, CodecError>) -> bool {
     matches!(result, Err(CodecError::OverBudget { .. }))
 }
 
-fn is_broken<T>(result: &Result<T, CodecError>) -> bool {
-    matches!(result, Err(CodecError::Broken { .. }))
+fn is_corrupt<T>(result: &Result<T, CodecError>) -> bool {
+    matches!(result, Err(CodecError::Corrupt { .. }))
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn a_bomb_is_refused_for_the_price_of_its_budget() {
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let bomb = compress(codec, None, &zeros);
         assert!(bomb.len() < zeros.len() / 20, "{codec}: {} bytes", bomb.len());
-        let (result, peak) = peak_of(|| decompress(codec, &bomb, 256 * KIB));
+        let (result, peak) = measure_peak(|| decompress(codec, &bomb, 256 * KIB));
         assert!(is_over_budget(&result), "{codec}");
         assert!(peak < 4 << 20, "{codec}: {peak} bytes of memory");
     }
@@ -75,7 +75,7 @@ fn every_truncation_is_broken() {
             // A snappy stream may end behind any block, so its bare header is an empty one, and zstd's is none at all.
             let whole_prefix = matches!((codec, size), (Codec::Snappy, 16) | (Codec::Zstd, 0));
             assert_eq!(
-                is_broken(&result),
+                is_corrupt(&result),
                 !whole_prefix,
                 "{codec}, {size} of {}",
                 stored.len()
@@ -100,8 +100,8 @@ fn snappy_is_read_raw_and_in_xerials_framing() {
 fn a_snappy_block_that_says_more_than_it_can_hold_costs_nothing() {
     // Five bytes that claim to be 4 GiB, then 1 MiB.
     for claim in ["ffffffff0f", "80804000"] {
-        let (result, peak) = peak_of(|| decompress(Codec::Snappy, &hex(claim), usize::MAX));
-        assert!(is_broken(&result));
+        let (result, peak) = measure_peak(|| decompress(Codec::Snappy, &hex(claim), usize::MAX));
+        assert!(is_corrupt(&result));
         assert!(peak < 1000, "{peak}");
     }
 }
@@ -121,17 +121,17 @@ fn lz4_frames_that_kafka_does_not_take_are_broken() {
         bytes[at] = value;
         decompress(Codec::Lz4, &bytes, KIB)
     };
-    assert!(is_broken(&with(0, 0x05)), "another magic");
-    assert!(is_broken(&with(4, 0x40)), "linked blocks");
-    assert!(is_broken(&with(4, 0xa0)), "another version");
-    assert!(is_broken(&with(4, 0x61)), "a dictionary");
-    assert!(is_broken(&with(6, 0x83)), "a wrong checksum of the header");
+    assert!(is_corrupt(&with(0, 0x05)), "another magic");
+    assert!(is_corrupt(&with(4, 0x40)), "linked blocks");
+    assert!(is_corrupt(&with(4, 0xa0)), "another version");
+    assert!(is_corrupt(&with(4, 0x61)), "a dictionary");
+    assert!(is_corrupt(&with(6, 0x83)), "a wrong checksum of the header");
 
     let mut large = hex("04224d18 60 40 82 01000180");
     large.extend([0; 65537]);
     large.extend([0; 4]);
     assert!(
-        is_broken(&decompress(Codec::Lz4, &large, 1 << 20)),
+        is_corrupt(&decompress(Codec::Lz4, &large, 1 << 20)),
         "a block above the size that the header allows"
     );
 }
@@ -151,7 +151,7 @@ fn lz4_checksums_and_sizes_are_read_over_and_those_of_blocks_checked() {
     }
     let mut damaged = hex(LZ4_BY_TOOL[0]);
     damaged[20] ^= 1;
-    assert!(is_broken(&decompress(Codec::Lz4, &damaged, KIB)));
+    assert!(is_corrupt(&decompress(Codec::Lz4, &damaged, KIB)));
 }
 
 #[test]
@@ -169,13 +169,13 @@ fn zstd_frames_may_follow_one_another() {
     stored.extend(compress(Codec::Zstd, None, b"two"));
     assert_eq!(decompress(Codec::Zstd, &stored, 100).unwrap(), "one, two");
     stored.push(0x28);
-    assert!(is_broken(&decompress(Codec::Zstd, &stored, 100)));
+    assert!(is_corrupt(&decompress(Codec::Zstd, &stored, 100)));
 }
 
 #[test]
 fn a_failed_decompression_leaves_nothing_for_the_next_one() {
     let stored = compress(Codec::Zstd, None, &text(5000));
     assert!(is_over_budget(&decompress(Codec::Zstd, &stored, 10)));
-    assert!(is_broken(&decompress(Codec::Zstd, &stored[..40], 10_000)));
+    assert!(is_corrupt(&decompress(Codec::Zstd, &stored[..40], 10_000)));
     assert_eq!(decompress(Codec::Zstd, &stored, 5000).unwrap(), text(5000));
 }

@@ -192,7 +192,7 @@ fn produced_records_are_a_slice_of_the_frame() {
 }
 
 /// A fetch response with one partition per given field value.
-fn fetched(records: Vec<Records>) -> FetchResponse {
+fn fetch_response(records: Vec<Records>) -> FetchResponse {
     let partitions = records.into_iter().map(|records| PartitionData {
         records,
         ..Default::default()
@@ -223,7 +223,7 @@ fn slots_stand_between_the_bytes_and_count_in_every_length() {
         ApiKey::Fetch,
         ApiVersion(17),
         CorrelationId(1),
-        &fetched(records()),
+        &fetch_response(records()),
     )
     .unwrap();
 
@@ -249,13 +249,19 @@ fn slots_stand_between_the_bytes_and_count_in_every_length() {
         Records::Bytes(large.clone()),
         Records::Null,
     ];
-    assert_eq!(read, fetched(in_memory));
+    assert_eq!(read, fetch_response(in_memory));
 }
 
 #[test]
 fn small_records_do_not_become_a_part_of_their_own() {
     let records = vec![Records::Bytes(Bytes::from_static(&[1; 100])); 3];
-    let sent = frame::response(ApiKey::Fetch, ApiVersion(17), CorrelationId(1), &fetched(records)).unwrap();
+    let sent = frame::response(
+        ApiKey::Fetch,
+        ApiVersion(17),
+        CorrelationId(1),
+        &fetch_response(records),
+    )
+    .unwrap();
     assert_eq!(sent.into_parts().len(), 1);
 }
 
@@ -288,6 +294,6 @@ fn what_cannot_be_written_is_named() {
     };
     assert_eq!(error, named);
 
-    let huge = fetched(vec![Records::Slot { id: 0, size: 2 << 30 }]);
+    let huge = fetch_response(vec![Records::Slot { id: 0, size: 2 << 30 }]);
     assert!(frame::response(ApiKey::Fetch, ApiVersion(17), CorrelationId(1), &huge).is_err());
 }

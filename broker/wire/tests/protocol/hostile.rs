@@ -4,8 +4,8 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use wire::{ApiVersion, DecodeReason, Message, Reader, RequestHeader};
 
-use crate::dice::Dice;
-use crate::ledger::peak_of;
+use crate::dice::Rng;
+use crate::ledger::measure_peak;
 use crate::samples;
 use crate::schema::Api;
 
@@ -18,7 +18,7 @@ const COST_MAX: usize = 160;
 const COST_BASE: usize = 4096;
 
 /// Lengths that lie, in both notations.
-const LIES: [&[u8]; 8] = [
+const BAD_LENGTHS: [&[u8]; 8] = [
     &[0x7f, 0xff, 0xff, 0xff],
     &[0x80, 0, 0, 0],
     &[0xff, 0xff, 0xff, 0xff],
@@ -31,16 +31,16 @@ const LIES: [&[u8]; 8] = [
 
 /// What came of the attempts.
 #[derive(Default)]
-struct Tally {
-    read: usize,
-    refused: usize,
+struct DecodeCounts {
+    decoded: usize,
+    rejected: usize,
 }
 
-impl Tally {
-    fn attempt<M: Message>(&mut self, version: i16, bytes: Vec<u8>) {
+impl DecodeCounts {
+    fn try_decode<M: Message>(&mut self, version: i16, bytes: Vec<u8>) {
         let size = bytes.len();
         let mut reader = Reader::new(Bytes::from(bytes));
-        let (result, peak) = peak_of(|| M::decode(ApiVersion(version), &mut reader));
+        let (result, peak) = measure_peak(|| M::decode(ApiVersion(version), &mut reader));
         let most = COST_BASE + COST_MAX * size;
         assert!(
             peak <= most,
@@ -48,55 +48,55 @@ impl Tally {
             M::NAME
         );
         match result {
-            Ok(_) => self.read += 1,
-            Err(_) => self.refused += 1,
+            Ok(_) => self.decoded += 1,
+            Err(_) => self.rejected += 1,
         }
     }
 
     /// A valid message, damaged in every way.
-    fn damage<M: Message>(&mut self, message: &crate::schema::Message) {
+    fn decode_corrupted<M: Message>(&mut self, message: &crate::schema::Message) {
         for version in message.versions.first..=message.versions.last {
             for seed in 0..SAMPLES {
-                let mut dice = Dice::new(seed ^ 0xbad);
-                let valid = samples::body(message, version, &mut dice);
-                self.attempt::<M>(version, valid[..dice.below(valid.len() + 1)].to_vec());
-                self.attempt::<M>(version, flipped(&valid, &mut dice));
-                self.attempt::<M>(version, with_a_lie(&valid, &mut dice));
-                let size = dice.below(200);
-                self.attempt::<M>(version, dice.bytes(size));
-                let size = dice.below(3000);
-                self.attempt::<M>(version, vec![dice.below(4) as u8; size]);
+                let mut rng = Rng::new(seed ^ 0xbad);
+                let valid = samples::body(message, version, &mut rng);
+                self.try_decode::<M>(version, valid[..rng.below(valid.len() + 1)].to_vec());
+                self.try_decode::<M>(version, flipped(&valid, &mut rng));
+                self.try_decode::<M>(version, with_bad_length(&valid, &mut rng));
+                let size = rng.below(200);
+                self.try_decode::<M>(version, rng.bytes(size));
+                let size = rng.below(3000);
+                self.try_decode::<M>(version, vec![rng.below(4) as u8; size]);
             }
         }
     }
 }
 
-fn flipped(valid: &[u8], dice: &mut Dice) -> Vec<u8> {
+fn flipped(valid: &[u8], rng: &mut Rng) -> Vec<u8> {
     let mut bytes = valid.to_vec();
-    for _ in 0..1 + dice.below(3) {
+    for _ in 0..1 + rng.below(3) {
         if !bytes.is_empty() {
-            let at = dice.below(bytes.len());
-            bytes[at] ^= 1 << dice.below(8);
+            let at = rng.below(bytes.len());
+            bytes[at] ^= 1 << rng.below(8);
         }
     }
     bytes
 }
 
-fn with_a_lie(valid: &[u8], dice: &mut Dice) -> Vec<u8> {
+fn with_bad_length(valid: &[u8], rng: &mut Rng) -> Vec<u8> {
     let mut bytes = valid.to_vec();
-    let at = dice.below(bytes.len() + 1);
-    let lie = LIES[dice.below(LIES.len())];
-    let end = (at + lie.len()).min(bytes.len());
-    bytes.splice(at..end, lie.iter().copied());
+    let at = rng.below(bytes.len() + 1);
+    let bad_length = BAD_LENGTHS[rng.below(BAD_LENGTHS.len())];
+    let end = (at + bad_length.len()).min(bytes.len());
+    bytes.splice(at..end, bad_length.iter().copied());
     bytes
 }
 
-fn damage_all(apis: &[Api], tally: &mut Tally) {
+fn decode_all_corrupted(apis: &[Api], counts: &mut DecodeCounts) {
     let find = |name: &str| apis.iter().find(|api| api.name == name).unwrap();
     macro_rules! damage {
         ($name:ident, $request:path, $response:path) => {
-            tally.damage::<$request>(&find(stringify!($name)).request);
-            tally.damage::<$response>(&find(stringify!($name)).response);
+            counts.decode_corrupted::<$request>(&find(stringify!($name)).request);
+            counts.decode_corrupted::<$response>(&find(stringify!($name)).response);
         };
     }
     wire::for_each_api!(damage);
@@ -104,14 +104,14 @@ fn damage_all(apis: &[Api], tally: &mut Tally) {
 
 #[test]
 fn damaged_messages_cost_no_panic_and_little_memory_in_every_version() {
-    let mut tally = Tally::default();
-    damage_all(&samples::apis(), &mut tally);
+    let mut counts = DecodeCounts::default();
+    decode_all_corrupted(&samples::apis(), &mut counts);
     assert!(
-        tally.read > 2_000,
+        counts.decoded > 2_000,
         "only {} of the damaged messages could still be read",
-        tally.read
+        counts.decoded
     );
-    assert!(tally.refused > 10_000, "only {} were refused", tally.refused);
+    assert!(counts.rejected > 10_000, "only {} were refused", counts.rejected);
 }
 
 /// Decodes as whatever the header says, as a broker would.
@@ -142,7 +142,7 @@ proptest! {
         let mut frame = vec![0, key, 0, version, 0, 0, 0, 1, 0xff, 0xff, 0];
         frame.extend(rest);
         let size = frame.len();
-        let ((), peak) = peak_of(|| receive(Bytes::from(frame)));
+        let ((), peak) = measure_peak(|| receive(Bytes::from(frame)));
         prop_assert!(peak <= COST_BASE + COST_MAX * size, "{peak} bytes of memory for {size}");
     }
 
@@ -155,14 +155,14 @@ proptest! {
 #[test]
 fn the_bodies_that_abort_a_careless_decoder_are_refused_cheaply() {
     // An array of 2^31 - 1 elements in Metadata v1, Fetch v4 and Produce v9.
-    let mut tally = Tally::default();
-    tally.attempt::<wire::messages::MetadataRequest>(1, vec![0x7f, 0xff, 0xff, 0xff]);
+    let mut counts = DecodeCounts::default();
+    counts.try_decode::<wire::messages::MetadataRequest>(1, vec![0x7f, 0xff, 0xff, 0xff]);
     let mut fetch = vec![0; 17];
     fetch.extend([0x7f, 0xff, 0xff, 0xff]);
-    tally.attempt::<wire::messages::FetchRequest>(4, fetch);
+    counts.try_decode::<wire::messages::FetchRequest>(4, fetch);
     let produce = vec![0, 0, 1, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x07];
-    tally.attempt::<wire::messages::ProduceRequest>(9, produce);
-    assert_eq!((tally.read, tally.refused), (0, 3));
+    counts.try_decode::<wire::messages::ProduceRequest>(9, produce);
+    assert_eq!((counts.decoded, counts.rejected), (0, 3));
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn a_frame_full_of_empty_elements_is_refused_before_it_fills_the_memory() {
     bytes.resize(bytes.len() + 2 * count, 0);
     let mut reader = Reader::new(Bytes::from(bytes));
 
-    let (result, peak) = peak_of(|| wire::messages::MetadataRequest::decode(ApiVersion(0), &mut reader));
+    let (result, peak) = measure_peak(|| wire::messages::MetadataRequest::decode(ApiVersion(0), &mut reader));
 
     assert!(matches!(
         result.unwrap_err().reason,

@@ -6,7 +6,7 @@ use wire::internal::{
     TransactionLogKey,
 };
 
-use crate::dice::Dice;
+use crate::dice::Rng;
 use crate::hex;
 use crate::samples;
 use crate::schema::RecordKind;
@@ -20,7 +20,7 @@ fn compare<K: RecordKey>(kinds: &[RecordKind]) {
     assert_eq!(kind.kind, K::KIND);
     for seed in 0..SAMPLES {
         let mut key = kind.kind.to_be_bytes().to_vec();
-        key.extend(samples::body(&kind.key, 0, &mut Dice::new(seed)));
+        key.extend(samples::body(&kind.key, 0, &mut Rng::new(seed)));
         let read: K = internal::decode_key(Bytes::from(key.clone())).unwrap();
         assert_eq!(
             internal::encode_key(&read).unwrap(),
@@ -32,7 +32,7 @@ fn compare<K: RecordKey>(kinds: &[RecordKind]) {
     for version in K::Value::VERSIONS {
         for seed in 0..SAMPLES {
             let mut value = version.to_be_bytes().to_vec();
-            value.extend(samples::body(&kind.value, version, &mut Dice::new(seed)));
+            value.extend(samples::body(&kind.value, version, &mut Rng::new(seed)));
             let read: K::Value = internal::decode_value(Bytes::from(value.clone())).unwrap();
             let written = internal::encode_value(&read, version).unwrap();
             assert_eq!(written, value, "{} v{version} seed {seed}", K::Value::NAME);

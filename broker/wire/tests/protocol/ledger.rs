@@ -9,9 +9,9 @@ thread_local! {
 }
 
 #[global_allocator]
-static LEDGER: Ledger = Ledger;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
-struct Ledger;
+struct CountingAllocator;
 
 fn add(size: isize) {
     // A thread that ends may free after its counters are gone; nobody measures there.
@@ -26,7 +26,7 @@ fn add(size: isize) {
     reason = "an allocator is unsafe by its trait; this one adds up sizes and passes on to the system's"
 )]
 // SAFETY: every call goes to the system's allocator with the caller's own arguments.
-unsafe impl GlobalAlloc for Ledger {
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         add(layout.size() as isize);
         // SAFETY: as above.
@@ -41,7 +41,7 @@ unsafe impl GlobalAlloc for Ledger {
 }
 
 /// The most bytes that were allocated at one time while `work` ran, beyond what was before.
-pub fn peak_of<T>(work: impl FnOnce() -> T) -> (T, usize) {
+pub fn measure_peak<T>(work: impl FnOnce() -> T) -> (T, usize) {
     let before = LIVE.get();
     PEAK.set(before);
     let result = work();
@@ -50,7 +50,7 @@ pub fn peak_of<T>(work: impl FnOnce() -> T) -> (T, usize) {
 
 #[test]
 fn the_ledger_sees_an_allocation_that_is_gone_at_the_end() {
-    let (length, peak) = peak_of(|| vec![1u8; 100_000].len());
+    let (length, peak) = measure_peak(|| vec![1u8; 100_000].len());
     assert_eq!(length, 100_000);
     assert!((100_000..110_000).contains(&peak), "{peak}");
 }

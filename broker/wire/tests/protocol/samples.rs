@@ -1,6 +1,6 @@
 //! Random valid messages as bytes, made from the schema files alone: no code of the crate under test has a part in it.
 
-use crate::dice::Dice;
+use crate::dice::Rng;
 use crate::schema::{Api, Field, Item, Message, RecordKind, Versions, parse, parse_record};
 
 include!(concat!(env!("OUT_DIR"), "/schema_texts.rs"));
@@ -19,13 +19,13 @@ pub fn record_kinds() -> Vec<RecordKind> {
 }
 
 /// The bytes of a body in the given version.
-pub fn body(message: &Message, version: i16, dice: &mut Dice) -> Vec<u8> {
+pub fn body(message: &Message, version: i16, rng: &mut Rng) -> Vec<u8> {
     let flex = message.flexible.is_some_and(|first| version >= first);
     let mut sampler = Sampler {
         message,
         version,
         flex,
-        dice,
+        rng,
         out: Vec::new(),
     };
     sampler.fields(&message.fields, Choice::Random);
@@ -43,18 +43,18 @@ struct Sampler<'a> {
     message: &'a Message,
     version: i16,
     flex: bool,
-    dice: &'a mut Dice,
+    rng: &'a mut Rng,
     out: Vec<u8>,
 }
 
 impl Sampler<'_> {
-    fn now(&self, range: Versions) -> bool {
+    fn in_version(&self, range: Versions) -> bool {
         (range.first..=range.last).contains(&self.version)
     }
 
     fn fields(&mut self, fields: &[Field], choice: Choice) {
         for field in fields {
-            if field.tag.is_none() && self.now(field.versions) {
+            if field.tag.is_none() && self.in_version(field.versions) {
                 self.value(field, choice);
             }
         }
@@ -64,7 +64,7 @@ impl Sampler<'_> {
         let mut tagged: Vec<&Field> = match choice {
             Choice::Random => fields
                 .iter()
-                .filter(|f| f.tag.is_some() && self.now(f.versions))
+                .filter(|f| f.tag.is_some() && self.in_version(f.versions))
                 .collect(),
             Choice::Default => Vec::new(),
         };
@@ -89,16 +89,16 @@ impl Sampler<'_> {
     }
 
     fn value(&mut self, field: &Field, choice: Choice) {
-        let may_be_null = field.nullable.is_some_and(|range| self.now(range));
+        let may_be_null = field.nullable.is_some_and(|range| self.in_version(range));
         let null = may_be_null
             && match choice {
-                Choice::Random => self.dice.one_in(4),
+                Choice::Random => self.rng.one_in(4),
                 Choice::Default => field.default.as_deref() == Some("null"),
             };
         if field.array {
             let count = match choice {
                 _ if null => None,
-                Choice::Random => Some(self.dice.below(4)),
+                Choice::Random => Some(self.rng.below(4)),
                 Choice::Default => Some(0),
             };
             self.length(count);
@@ -123,22 +123,22 @@ impl Sampler<'_> {
         let random = choice == Choice::Random;
         let default = field.default.as_deref();
         let number = match default {
-            _ if random => self.dice.integer() as i64,
+            _ if random => self.rng.integer() as i64,
             Some(text) if text != "null" && !field.array => text.parse().unwrap_or(0),
             _ => 0,
         };
         match &field.item {
-            Item::Bool if random => self.out.push(u8::from(self.dice.one_in(2))),
+            Item::Bool if random => self.out.push(u8::from(self.rng.one_in(2))),
             Item::Bool => self.out.push(u8::from(default == Some("true"))),
             Item::Int8 => self.out.push(number as u8),
             Item::Int16 | Item::Uint16 | Item::Error => self.out.extend((number as i16).to_be_bytes()),
             Item::Int32 => self.out.extend((number as i32).to_be_bytes()),
             Item::Int64 => self.out.extend(number.to_be_bytes()),
             Item::Float64 => self.out.extend((number as f64 / 3.0).to_be_bytes()),
-            Item::Uuid if random => self.out.extend(self.dice.bytes(16)),
+            Item::Uuid if random => self.out.extend(self.rng.bytes(16)),
             Item::Uuid => self.out.extend([0; 16]),
             Item::String => {
-                let text = if random { self.dice.text() } else { String::new() };
+                let text = if random { self.rng.text() } else { String::new() };
                 match self.flex {
                     true => self.length(Some(text.len())),
                     false => self.out.extend((text.len() as i16).to_be_bytes()),
@@ -147,12 +147,12 @@ impl Sampler<'_> {
             }
             Item::Bytes | Item::Records => {
                 let size = if random {
-                    self.dice.below(3) * self.dice.below(700)
+                    self.rng.below(3) * self.rng.below(700)
                 } else {
                     0
                 };
                 self.length(Some(size));
-                let bytes = self.dice.bytes(size);
+                let bytes = self.rng.bytes(size);
                 self.out.extend(bytes);
             }
             Item::Struct(name) => {

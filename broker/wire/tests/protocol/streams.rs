@@ -2,15 +2,15 @@
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use wire::batch::{Batch, BatchBuilder, BatchError, Outline};
-use wire::codec::{Codec, CodecError, Folding, Unfolding, compress, decompress};
+use wire::batch::{Batch, BatchBuilder, BatchError, RecordSummary};
+use wire::codec::{Codec, CodecError, Compressor, Decompressor, compress, decompress};
 
 use crate::hex;
-use crate::ledger::peak_of;
+use crate::ledger::measure_peak;
 
 const MIB: usize = 1 << 20;
 /// A block of LZ4 may be of 4 MiB, and a window of zstd is of 2 MiB by default.
-const LITTLE: usize = 6 * MIB;
+const MEMORY_LIMIT: usize = 6 * MIB;
 
 fn batch(codec: Codec, values: &[&[u8]]) -> Batch {
     let mut builder = BatchBuilder::new(codec);
@@ -20,19 +20,19 @@ fn batch(codec: Codec, values: &[&[u8]]) -> Batch {
     Batch::parse(&builder.build()).unwrap()
 }
 
-fn outlines(batch: &Batch, budget: usize) -> Result<Vec<Outline>, BatchError> {
+fn summaries(batch: &Batch, budget: usize) -> Result<Vec<RecordSummary>, BatchError> {
     let mut stream = batch.stream(budget)?;
-    std::iter::from_fn(|| stream.next_outline()).collect()
+    std::iter::from_fn(|| stream.next_summary()).collect()
 }
 
-fn of_the_whole_body(batch: &Batch) -> Result<Vec<Outline>, BatchError> {
+fn summaries_from_body(batch: &Batch) -> Result<Vec<RecordSummary>, BatchError> {
     let body = batch.body(usize::MAX)?;
-    let outline = |record: wire::batch::Record<'_>| Outline {
+    let summary = |record: wire::batch::Record<'_>| RecordSummary {
         timestamp_delta: record.timestamp_delta,
         offset_delta: record.offset_delta,
         key_size: record.key.map(<[u8]>::len),
     };
-    batch.records(&body).map(|record| record.map(outline)).collect()
+    batch.records(&body).map(|record| record.map(summary)).collect()
 }
 
 #[test]
@@ -40,10 +40,10 @@ fn a_record_of_any_size_is_gone_over_in_little_memory() {
     let zeros = vec![0; 40 * MIB];
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let batch = batch(codec, &[b"first", &zeros, b"last"]);
-        let (read, peak) = peak_of(|| outlines(&batch, usize::MAX).unwrap());
+        let (read, peak) = measure_peak(|| summaries(&batch, usize::MAX).unwrap());
         assert_eq!(read.len(), 3, "{codec}");
         assert_eq!((read[2].timestamp_delta, read[2].offset_delta), (2, 2), "{codec}");
-        assert!(peak < LITTLE, "{codec}: {peak} bytes of memory");
+        assert!(peak < MEMORY_LIMIT, "{codec}: {peak} bytes of memory");
     }
 }
 
@@ -52,7 +52,7 @@ fn whole_records_take_the_memory_of_the_largest() {
     let zeros = vec![0; MIB];
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let batch = batch(codec, &[zeros.as_slice(); 30]);
-        let (sizes, peak) = peak_of(|| {
+        let (sizes, peak) = measure_peak(|| {
             let mut stream = batch.stream(usize::MAX).unwrap();
             let mut sizes = 0;
             while let Some(record) = stream.next_record() {
@@ -62,7 +62,7 @@ fn whole_records_take_the_memory_of_the_largest() {
         });
         assert_eq!(sizes, 30 * MIB, "{codec}");
         // The record, the piece that it ends in, and room to grow.
-        assert!(peak < 2 * LITTLE, "{codec}: {peak} bytes of memory");
+        assert!(peak < 2 * MEMORY_LIMIT, "{codec}: {peak} bytes of memory");
     }
 }
 
@@ -71,7 +71,7 @@ fn the_budget_holds_for_all_pieces_together() {
     let zeros = vec![0; 3 * MIB];
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let batch = batch(codec, &[&zeros, &zeros]);
-        let error = outlines(&batch, 4 * MIB).unwrap_err();
+        let error = summaries(&batch, 4 * MIB).unwrap_err();
         assert!(
             matches!(error, BatchError::Codec(CodecError::OverBudget { .. })),
             "{codec}: {error}"
@@ -89,7 +89,7 @@ fn counts_that_do_not_fit_are_found_behind_the_first_piece() {
         let counting = |count| {
             let mut header = whole.header;
             header.record_count = count;
-            outlines(
+            summaries(
                 &Batch {
                     header,
                     bytes: whole.bytes.clone(),
@@ -118,10 +118,10 @@ fn a_large_snappy_block_is_read_in_parts() {
     let raw = snap::raw::Encoder::new().compress_vec(&plain).unwrap();
     assert!(decompress(Codec::Snappy, &raw, usize::MAX).unwrap() == plain);
 
-    let mut piece = Vec::new();
-    let mut unfolding = Unfolding::new(Codec::Snappy, &raw, usize::MAX);
-    unfolding.append_next(&mut piece).unwrap();
-    assert!(plain.starts_with(&piece) && piece.len() < 200_000);
+    let mut chunk = Vec::new();
+    let mut decompressor = Decompressor::new(Codec::Snappy, &raw, usize::MAX);
+    decompressor.append_next(&mut chunk).unwrap();
+    assert!(plain.starts_with(&chunk) && chunk.len() < 200_000);
 
     for size in [raw.len() - 1, raw.len() / 2] {
         assert!(decompress(Codec::Snappy, &raw[..size], usize::MAX).is_err());
@@ -142,7 +142,7 @@ fn a_large_zstd_window_is_for_short_texts() {
     let long = |window: &str| {
         let mut frame = hex(&format!("28b52ffd 00 {window}"));
         (1..=320).for_each(|n| frame.extend(hex(if n < 320 { "020010 00" } else { "030010 00" })));
-        Unfolded::of(&frame)
+        DecompressedSize::from_frame(&frame)
     };
     assert_eq!(long("68").unwrap().0, 40 * MIB, "a window of 8 MiB");
     let error = long("88").unwrap_err().to_string();
@@ -150,18 +150,18 @@ fn a_large_zstd_window_is_for_short_texts() {
 }
 
 #[derive(Debug)]
-struct Unfolded(usize);
+struct DecompressedSize(usize);
 
-impl Unfolded {
-    fn of(frame: &[u8]) -> Result<Unfolded, CodecError> {
-        let mut unfolding = Unfolding::new(Codec::Zstd, frame, usize::MAX);
-        let (mut piece, mut size) = (Vec::new(), 0);
+impl DecompressedSize {
+    fn from_frame(frame: &[u8]) -> Result<DecompressedSize, CodecError> {
+        let mut decompressor = Decompressor::new(Codec::Zstd, frame, usize::MAX);
+        let (mut chunk, mut size) = (Vec::new(), 0);
         loop {
-            piece.clear();
-            unfolding.append_next(&mut piece)?;
-            size += piece.len();
-            if piece.is_empty() {
-                return Ok(Unfolded(size));
+            chunk.clear();
+            decompressor.append_next(&mut chunk)?;
+            size += chunk.len();
+            if chunk.is_empty() {
+                return Ok(DecompressedSize(size));
             }
         }
     }
@@ -174,23 +174,23 @@ fn what_is_compressed_piece_by_piece_is_the_same_text() {
         .collect();
     for codec in Codec::ALL {
         for size in [1000, plain.len()] {
-            let mut folding = Folding::new(codec, None, usize::MAX);
+            let mut compressor = Compressor::new(codec, None, usize::MAX);
             plain[..size]
                 .chunks(70_000)
-                .for_each(|piece| folding.append(piece));
-            let folded = folding.finish();
-            let bytes = folded.bytes.unwrap();
-            assert_eq!(bytes.len(), folded.size, "{codec}");
+                .for_each(|chunk| compressor.append(chunk));
+            let compressed = compressor.finish();
+            let bytes = compressed.bytes.unwrap();
+            assert_eq!(bytes.len(), compressed.size, "{codec}");
             assert!(
                 decompress(codec, &bytes, size).unwrap() == plain[..size],
                 "{codec}"
             );
         }
-        let mut folding = Folding::new(codec, None, 1000);
-        let ((), peak) = peak_of(|| (0..30).for_each(|_| folding.append(&plain[..MIB])));
-        assert!(peak < LITTLE, "{codec}: {peak} bytes of memory");
-        let folded = folding.finish();
-        assert!(folded.bytes.is_none() && 1000 < folded.size, "{codec}");
+        let mut compressor = Compressor::new(codec, None, 1000);
+        let ((), peak) = measure_peak(|| (0..30).for_each(|_| compressor.append(&plain[..MIB])));
+        assert!(peak < MEMORY_LIMIT, "{codec}: {peak} bytes of memory");
+        let compressed = compressor.finish();
+        assert!(compressed.bytes.is_none() && 1000 < compressed.size, "{codec}");
     }
 }
 
@@ -214,10 +214,10 @@ proptest! {
         let mut header = plain.header;
         header.attributes = header.attributes.with_codec(codec);
         let batch = Batch { header, bytes: Bytes::from([&header.to_bytes()[..], &body].concat()) };
-        match (of_the_whole_body(&batch), outlines(&batch, usize::MAX)) {
-            (Ok(whole), Ok(pieces)) => prop_assert_eq!(whole, pieces),
+        match (summaries_from_body(&batch), summaries(&batch, usize::MAX)) {
+            (Ok(whole), Ok(chunks)) => prop_assert_eq!(whole, chunks),
             (Err(_), Err(_)) => {}
-            (whole, pieces) => prop_assert!(false, "{:?} and {:?}", whole.is_ok(), pieces.is_ok()),
+            (whole, chunks) => prop_assert!(false, "{:?} and {:?}", whole.is_ok(), chunks.is_ok()),
         }
     }
 }

@@ -4,7 +4,7 @@
 //! the same process knows how long every one of them took.
 
 use bytes::Bytes;
-use wire::batch::{Batch, BatchBuilder, HEADER_SIZE, ProducerState, seal};
+use wire::batch::{Batch, BatchBuilder, HEADER_SIZE, ProducerState, update_checksum};
 use wire::codec::Codec;
 
 /// What a stamp begins with, to be found again: no text.
@@ -89,7 +89,7 @@ impl Template {
         put(57, &count.to_be_bytes());
         put(self.stamp_at, &stamp.first.to_be_bytes());
         put(self.stamp_at + 8, &stamp.step.to_be_bytes());
-        seal(&mut bytes);
+        update_checksum(&mut bytes);
         bytes.into()
     }
 }

@@ -28,14 +28,14 @@ pub(super) fn epochs(version: Version) -> Epochs {
 }
 
 pub(super) fn of_marker(marker: Marker, wall_ms: i64) -> (Batch, InTransaction) {
-    let written = wire::batch::Marker {
+    let written = wire::batch::EndTxnMarker {
         producer_id: marker.producer.id.0,
         producer_epoch: marker.producer.epoch,
-        commits: marker.decision == Decision::Commit,
+        committed: marker.decision == Decision::Commit,
         coordinator_epoch: marker.coordinator_epoch.0,
     };
     (
-        written.batch(wall_ms),
+        written.to_batch(wall_ms),
         InTransaction::Marker(epochs(marker.version)),
     )
 }
@@ -152,8 +152,8 @@ fn replay(bytes: Bytes, kind: Kind, shard: &mut Shard) -> Option<ids::Offset> {
         let batch = batch.ok().filter(|batch| batch.check().is_ok())?;
         end = Some(ids::Offset(batch.header.last_offset() + 1));
         let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
-        if let Some(marker) = wire::batch::Marker::of(&batch) {
-            shard.replay_marker(producer, Decision::of(marker.commits));
+        if let Some(marker) = wire::batch::EndTxnMarker::from_batch(&batch) {
+            shard.replay_marker(producer, Decision::of(marker.committed));
         }
         if batch.header.record_count == 0 || attributes.is_control() {
             continue;

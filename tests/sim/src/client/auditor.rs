@@ -8,7 +8,7 @@ use broker_core::coordinator::Kind;
 use broker_core::fetch::Isolation;
 use broker_core::group::{self, Fetch, FetchTopic, Stability};
 use ids::{BrokerId, Offset, PartitionId};
-use wire::batch::{Batches, Marker};
+use wire::batch::{Batches, EndTxnMarker};
 
 use super::errands::{Errand, Errands};
 use super::transactor::group_of;
@@ -121,7 +121,7 @@ impl Auditor {
             let header = batch.header;
             let begun = coming.extract_if(.., |transaction| transaction.first.0 <= header.last_offset());
             aborted.extend(begun.map(|transaction| transaction.producer.0));
-            if Marker::of(&batch).is_some_and(|marker| !marker.commits) {
+            if EndTxnMarker::from_batch(&batch).is_some_and(|marker| !marker.committed) {
                 aborted.remove(&header.producer_id);
             }
             *next = Offset(header.last_offset() + 1).max(*next);
