@@ -7,11 +7,11 @@ use broker_core::offsets::{HighWatermark, LogEnd, LogFacts, LogStart};
 use broker_core::shard::TopicName;
 use broker_core::transaction::{Decision, Guard, Marker, TopicPartition, Version};
 use ids::BrokerEpoch;
-use partition_log::{Bounds, CleanShutdown, Epochs, InTransaction};
+use partition_log::{CleanShutdown, EpochPolicy, LogBounds, TxnAppend};
 use wire::batch::Batch;
 
 /// What the core must know of a log.
-pub fn facts(bounds: Bounds) -> LogFacts {
+pub fn facts(bounds: LogBounds) -> LogFacts {
     LogFacts::recovered(
         LogStart(bounds.log_start),
         LogEnd(bounds.log_end),
@@ -36,20 +36,20 @@ pub fn clean_stop_to_log(stop: &CleanStop) -> CleanShutdown {
 }
 
 /// What a transaction version means to a log.
-pub fn epochs(version: Version) -> Epochs {
+pub fn epochs(version: Version) -> EpochPolicy {
     match version {
-        Version::Zero | Version::One => Epochs::Kept,
-        Version::Two => Epochs::Bumped,
+        Version::Zero | Version::One => EpochPolicy::Kept,
+        Version::Two => EpochPolicy::Bumped,
     }
 }
 
 /// Records with a guard, as the log takes them.
-pub fn guarded(guard: Guard) -> InTransaction {
-    InTransaction::Records(partition_log::Guard(guard.0))
+pub fn guarded(guard: Guard) -> TxnAppend {
+    TxnAppend::Records(partition_log::VerificationGuard(guard.0))
 }
 
 /// A marker as the log takes it, with this time in ms since 1970.
-pub fn marker_to_log(marker: Marker, wall_ms: i64) -> (Batch, InTransaction) {
+pub fn marker_to_log(marker: Marker, wall_ms: i64) -> (Batch, TxnAppend) {
     let written = wire::batch::EndTxnMarker {
         producer_id: marker.producer.id.0,
         producer_epoch: marker.producer.epoch,
@@ -58,7 +58,7 @@ pub fn marker_to_log(marker: Marker, wall_ms: i64) -> (Batch, InTransaction) {
     };
     (
         written.to_batch(wall_ms),
-        InTransaction::Marker(epochs(marker.version)),
+        TxnAppend::Marker(epochs(marker.version)),
     )
 }
 

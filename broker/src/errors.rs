@@ -11,7 +11,7 @@ use broker_core::session::SessionRefusal;
 use broker_core::shard::Unwritten;
 use broker_core::transaction::{self, Version};
 use millrace_proto::v1::{Refusal, RefusalKind};
-use partition_log::{AppendError, AppendRefusal, LogFault, ReadError, RecordError, RecordFlaw};
+use partition_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError};
 use wire::ErrorCode;
 
 use crate::controllers::admin::Unanswered as Unforwarded;
@@ -143,7 +143,7 @@ impl ProduceError {
 pub fn of_payload(refusal: &AppendRefusal) -> ProduceError {
     ProduceError::hidden(match refusal {
         AppendRefusal::Corrupt { .. } => ErrorCode::CORRUPT_MESSAGE,
-        AppendRefusal::ZstdTooEarly => ErrorCode::UNSUPPORTED_COMPRESSION_TYPE,
+        AppendRefusal::ZstdUnsupported => ErrorCode::UNSUPPORTED_COMPRESSION_TYPE,
         _ => ErrorCode::INVALID_RECORD,
     })
 }
@@ -152,31 +152,33 @@ pub fn of_payload(refusal: &AppendRefusal) -> ProduceError {
 pub fn of_append(error: AppendError) -> ProduceError {
     match error {
         AppendError::Fault(_) => ProduceError::hidden(ErrorCode::KAFKA_STORAGE_ERROR),
-        AppendError::Refused(refusal) => of_append_refusal(refusal),
+        AppendError::Rejected(refusal) => of_append_refusal(refusal),
     }
 }
 
 fn of_append_refusal(refusal: AppendRefusal) -> ProduceError {
     use AppendRefusal as R;
     match refusal {
-        R::NoBatch | R::SeveralBatches | R::OldMagic { .. } | R::ZstdTooEarly => of_payload(&refusal),
+        R::NoBatch | R::MultipleBatches | R::UnsupportedMagic { .. } | R::ZstdUnsupported => {
+            of_payload(&refusal)
+        }
         R::Corrupt { .. } => ProduceError::hidden(ErrorCode::CORRUPT_MESSAGE),
         R::BatchTooLarge { .. } => ProduceError::hidden(ErrorCode::MESSAGE_TOO_LARGE),
         R::RecordListTooLarge { .. } => ProduceError::hidden(ErrorCode::RECORD_LIST_TOO_LARGE),
-        R::BaseOffsetNotZero { .. } | R::Malformed { .. } | R::ControlBatch | R::SequenceMissing { .. } => {
+        R::BaseOffsetNotZero { .. } | R::Malformed { .. } | R::ControlBatch | R::MissingSequence { .. } => {
             ProduceError::real(ErrorCode::INVALID_RECORD)
         }
         // Kafka answers both with UNKNOWN_SERVER_ERROR, which tells a producer nothing.
         R::UnknownCodec { .. } => ProduceError::real(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE),
-        R::Undecompressable { .. } => ProduceError::real(ErrorCode::INVALID_RECORD),
-        R::Records { records } => of_records(records),
+        R::DecompressionFailed { .. } => ProduceError::real(ErrorCode::INVALID_RECORD),
+        R::InvalidRecords { records } => of_records(records),
         R::StaleProducerEpoch { .. } => ProduceError::real(ErrorCode::INVALID_PRODUCER_EPOCH),
         R::OutOfOrderSequence { .. } => ProduceError::real(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER),
-        R::TransactionOpen { .. } | R::TransactionOver { .. } => {
+        R::TransactionOpen { .. } | R::TransactionEnded { .. } => {
             ProduceError::real(ErrorCode::INVALID_TXN_STATE)
         }
-        R::GuardOutdated => ProduceError::hidden(ErrorCode::NOT_LEADER_OR_FOLLOWER),
-        R::StaleCoordinator { .. } => ProduceError::real(ErrorCode::TRANSACTION_COORDINATOR_FENCED),
+        R::StaleGuard => ProduceError::hidden(ErrorCode::NOT_LEADER_OR_FOLLOWER),
+        R::StaleCoordinatorEpoch { .. } => ProduceError::real(ErrorCode::TRANSACTION_COORDINATOR_FENCED),
         R::NotAtLogEnd { .. } => ProduceError::real(ErrorCode::UNKNOWN_SERVER_ERROR),
     }
 }
@@ -184,7 +186,7 @@ fn of_append_refusal(refusal: AppendRefusal) -> ProduceError {
 fn of_records(records: Vec<RecordError>) -> ProduceError {
     let concerns_time = records
         .iter()
-        .any(|record| RecordFlaw::concerns_time(&record.why));
+        .any(|record| InvalidRecord::is_timestamp_error(&record.reason));
     let code = if concerns_time {
         ErrorCode::INVALID_TIMESTAMP
     } else {
@@ -246,8 +248,8 @@ pub fn of_read(error: &ReadError) -> ErrorCode {
 /// The machine failed, or its disk holds something else than was written.
 pub fn of_fault(fault: &LogFault) -> ErrorCode {
     match fault {
-        LogFault::Damaged { .. } => ErrorCode::CORRUPT_MESSAGE,
-        LogFault::DiskFull { .. } | LogFault::Shortage { .. } | LogFault::Io { .. } => {
+        LogFault::Corrupt { .. } => ErrorCode::CORRUPT_MESSAGE,
+        LogFault::DiskFull { .. } | LogFault::Exhausted { .. } | LogFault::Io { .. } => {
             ErrorCode::KAFKA_STORAGE_ERROR
         }
     }

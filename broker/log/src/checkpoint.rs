@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use crate::epochs::EpochStart;
+use crate::epochs::EpochEntry;
 use crate::types::TopicPartition;
 use ids::{IncarnationId, LeaderEpoch, Offset, TopicId};
 
 /// The marker of a clean shutdown (L-5).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "CleanShutdownFileHandler")]
 pub struct CleanShutdown {
     /// Epoch of the last broker process that served from here and shut down; `None` if it did not say.
     pub broker_epoch: Option<i64>,
@@ -21,7 +22,7 @@ pub struct CleanShutdown {
 }
 
 /// `topic partition offset` per line.
-pub(crate) fn write_offsets(offsets: &BTreeMap<TopicPartition, Offset>) -> String {
+pub(crate) fn format_offsets(offsets: &BTreeMap<TopicPartition, Offset>) -> String {
     let mut text = format!("0\n{}\n", offsets.len());
     for (partition, offset) in offsets {
         let _ = writeln!(text, "{} {} {offset}", partition.topic, partition.partition);
@@ -29,20 +30,20 @@ pub(crate) fn write_offsets(offsets: &BTreeMap<TopicPartition, Offset>) -> Strin
     text
 }
 
-/// Reads what [`write_offsets`] writes.
+/// Reads what [`format_offsets`] writes.
 pub(crate) fn parse_offsets(text: &str) -> Option<BTreeMap<TopicPartition, Offset>> {
     parse_lines(text, |line| {
         let mut fields = line.split(' ');
         let topic = fields.next()?.to_owned();
         let partition = fields.next()?.parse().ok()?;
         let offset = Offset(fields.next()?.parse().ok()?);
-        let whole = fields.next().is_none() && !topic.is_empty() && 0 <= offset.0;
-        whole.then_some((TopicPartition { topic, partition }, offset))
+        let is_valid = fields.next().is_none() && !topic.is_empty() && 0 <= offset.0;
+        is_valid.then_some((TopicPartition { topic, partition }, offset))
     })
 }
 
 /// `epoch startOffset` per line.
-pub(crate) fn write_epochs(entries: &[EpochStart]) -> String {
+pub(crate) fn format_epochs(entries: &[EpochEntry]) -> String {
     let mut text = format!("0\n{}\n", entries.len());
     for entry in entries {
         let _ = writeln!(text, "{} {}", entry.epoch, entry.start);
@@ -50,11 +51,11 @@ pub(crate) fn write_epochs(entries: &[EpochStart]) -> String {
     text
 }
 
-/// Reads what [`write_epochs`] writes.
-pub(crate) fn parse_epochs(text: &str) -> Option<Vec<EpochStart>> {
+/// Reads what [`format_epochs`] writes.
+pub(crate) fn parse_epochs(text: &str) -> Option<Vec<EpochEntry>> {
     parse_lines(text, |line| {
         let (epoch, start) = line.split_once(' ')?;
-        let entry = EpochStart {
+        let entry = EpochEntry {
             epoch: LeaderEpoch(epoch.parse().ok()?),
             start: Offset(start.parse().ok()?),
         };
@@ -75,12 +76,12 @@ fn parse_lines<T, C: FromIterator<T>>(text: &str, entry: impl Fn(&str) -> Option
 }
 
 /// The contents of `partition.metadata`.
-pub(crate) fn write_topic(topic: TopicId) -> String {
+pub(crate) fn format_partition_metadata(topic: TopicId) -> String {
     format!("version: 0\ntopic_id: {topic}")
 }
 
-/// Reads what [`write_topic`] writes.
-pub(crate) fn parse_topic(text: &str) -> Option<TopicId> {
+/// Reads what [`format_partition_metadata`] writes.
+pub(crate) fn parse_partition_metadata(text: &str) -> Option<TopicId> {
     let mut lines = text.lines();
     let version = lines.next()?.strip_prefix("version:")?.trim();
     let topic = lines.next()?.strip_prefix("topic_id:")?.trim();
@@ -89,9 +90,9 @@ pub(crate) fn parse_topic(text: &str) -> Option<TopicId> {
 }
 
 /// The contents of `.kafka_cleanshutdown`.
-pub(crate) fn write_clean_shutdown(mark: &CleanShutdown) -> String {
-    let epoch = mark.broker_epoch.unwrap_or(-1);
-    let unserved: Vec<String> = mark.unserved.iter().map(|id| format!("\"{id}\"")).collect();
+pub(crate) fn format_clean_shutdown(marker: &CleanShutdown) -> String {
+    let epoch = marker.broker_epoch.unwrap_or(-1);
+    let unserved: Vec<String> = marker.unserved.iter().map(|id| format!("\"{id}\"")).collect();
     let unserved = match unserved.is_empty() {
         true => String::new(),
         false => format!(",\"unserved\":[{}]", unserved.join(",")),
@@ -99,16 +100,18 @@ pub(crate) fn write_clean_shutdown(mark: &CleanShutdown) -> String {
     format!("{{\"version\":0,\"brokerEpoch\":{epoch}{unserved}}}")
 }
 
-/// Reads what [`write_clean_shutdown`] writes. A marker that says nothing else, as an old Kafka leaves it, still is one.
+/// Reads what [`format_clean_shutdown`] writes. A marker that says nothing else, as an old Kafka leaves it, still is one.
 pub(crate) fn parse_clean_shutdown(text: &str) -> CleanShutdown {
     CleanShutdown {
-        broker_epoch: field(text, "brokerEpoch").and_then(parse_epoch),
-        unserved: field(text, "unserved").map(parse_unserved).unwrap_or_default(),
+        broker_epoch: json_field(text, "brokerEpoch").and_then(parse_epoch),
+        unserved: json_field(text, "unserved")
+            .map(parse_unserved)
+            .unwrap_or_default(),
     }
 }
 
 /// What stands behind `"key":`.
-fn field<'a>(text: &'a str, key: &str) -> Option<&'a str> {
+fn json_field<'a>(text: &'a str, key: &str) -> Option<&'a str> {
     let (_, rest) = text.split_once(&format!("\"{key}\""))?;
     rest.trim_start().strip_prefix(':').map(str::trim_start)
 }
@@ -142,7 +145,7 @@ mod tests {
     #[test]
     fn an_offset_checkpoint_has_kafkas_text() {
         let offsets = BTreeMap::from([(partition("b", 0), Offset(7)), (partition("a.x", 11), Offset(0))]);
-        let text = write_offsets(&offsets);
+        let text = format_offsets(&offsets);
 
         assert_eq!(text, "0\n2\na.x 11 0\nb 0 7\n");
         assert_eq!(parse_offsets(&text), Some(offsets));
@@ -150,9 +153,9 @@ mod tests {
 
     #[test]
     fn a_torn_checkpoint_is_none() {
-        let whole = "0\n2\na 0 12\nb 0 34\n";
-        for cut in 0..whole.len() {
-            assert_eq!(parse_offsets(&whole[..cut]), None, "{:?}", &whole[..cut]);
+        let is_valid = "0\n2\na 0 12\nb 0 34\n";
+        for cut in 0..is_valid.len() {
+            assert_eq!(parse_offsets(&is_valid[..cut]), None, "{:?}", &is_valid[..cut]);
         }
         assert_eq!(parse_offsets("1\n0\n"), None);
         assert_eq!(parse_offsets("0\n1\na 0 -5\n"), None);
@@ -163,16 +166,16 @@ mod tests {
     #[test]
     fn an_epoch_checkpoint_has_kafkas_text() {
         let entries = vec![
-            EpochStart {
+            EpochEntry {
                 epoch: LeaderEpoch(0),
                 start: Offset(0),
             },
-            EpochStart {
+            EpochEntry {
                 epoch: LeaderEpoch(5),
                 start: Offset(1_000),
             },
         ];
-        let text = write_epochs(&entries);
+        let text = format_epochs(&entries);
 
         assert_eq!(text, "0\n2\n0 0\n5 1000\n");
         assert_eq!(parse_epochs(&text), Some(entries));
@@ -181,22 +184,31 @@ mod tests {
     #[test]
     fn a_partitions_identity_has_kafkas_text() {
         let topic = "ASNFZ4mrze_-3LqYdlQyEA".parse::<TopicId>().unwrap();
-        assert_eq!(write_topic(topic), "version: 0\ntopic_id: ASNFZ4mrze_-3LqYdlQyEA");
         assert_eq!(
-            parse_topic("version: 0\ntopic_id: ASNFZ4mrze_-3LqYdlQyEA\n"),
+            format_partition_metadata(topic),
+            "version: 0\ntopic_id: ASNFZ4mrze_-3LqYdlQyEA"
+        );
+        assert_eq!(
+            parse_partition_metadata("version: 0\ntopic_id: ASNFZ4mrze_-3LqYdlQyEA\n"),
             Some(topic)
         );
-        assert_eq!(parse_topic("version: 1\ntopic_id: ASNFZ4mrze_-3LqYdlQyEA"), None);
-        assert_eq!(parse_topic(""), None);
+        assert_eq!(
+            parse_partition_metadata("version: 1\ntopic_id: ASNFZ4mrze_-3LqYdlQyEA"),
+            None
+        );
+        assert_eq!(parse_partition_metadata(""), None);
     }
 
     #[test]
     fn the_clean_shutdown_marker_says_the_broker_epoch() {
-        let mark = CleanShutdown {
+        let marker = CleanShutdown {
             broker_epoch: Some(42),
             unserved: Vec::new(),
         };
-        assert_eq!(write_clean_shutdown(&mark), "{\"version\":0,\"brokerEpoch\":42}");
+        assert_eq!(
+            format_clean_shutdown(&marker),
+            "{\"version\":0,\"brokerEpoch\":42}"
+        );
         for (text, broker_epoch) in [
             ("{\"version\":0,\"brokerEpoch\":42}", Some(42)),
             ("{ \"brokerEpoch\" : 7 , \"version\" : 0 }", Some(7)),
@@ -213,20 +225,20 @@ mod tests {
 
     #[test]
     fn the_clean_shutdown_marker_names_the_processes_that_did_not_serve() {
-        let mark = CleanShutdown {
+        let marker = CleanShutdown {
             broker_epoch: Some(4),
             unserved: vec![
                 IncarnationId(ids::Uuid::from_bytes([0; 16])),
                 IncarnationId(ids::Uuid::from_bytes([255; 16])),
             ],
         };
-        let text = write_clean_shutdown(&mark);
+        let text = format_clean_shutdown(&marker);
         let (first, second) = ("A".repeat(22), format!("{}w", "_".repeat(21)));
         assert_eq!(
             text,
             format!("{{\"version\":0,\"brokerEpoch\":4,\"unserved\":[\"{first}\",\"{second}\"]}}")
         );
-        assert_eq!(parse_clean_shutdown(&text), mark);
+        assert_eq!(parse_clean_shutdown(&text), marker);
 
         for list in ["[]", "[\"short\", 7", "{}", "[,]"] {
             let text = format!("{{\"unserved\" : {list}, \"brokerEpoch\" : 4}}");

@@ -9,6 +9,7 @@ use wire::codec::Codec;
 
 /// Which time the records of a topic carry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "TimestampType")]
 pub enum TimestampKind {
     /// What the producer wrote (`message.timestamp.type=CreateTime`).
     CreateTime,
@@ -18,6 +19,7 @@ pub enum TimestampKind {
 
 /// How batches are stored (`compression.type` and the levels).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "BrokerCompressionType")]
 pub enum StoredCompression {
     /// As the producer sent them.
     Producer,
@@ -83,31 +85,31 @@ impl CleanupPolicy {
 
 /// When a log whose policy compacts is cleaned, and of what. `Default` gives Kafka's defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Compaction {
+pub struct CompactionConfig {
     /// `min.cleanable.dirty.ratio`, in millionths.
-    pub dirty_ppm_min: u32,
+    pub min_dirty_ppm: u32,
     /// `min.compaction.lag.ms`.
-    pub lag_min_ms: u64,
+    pub min_lag_ms: u64,
     /// `max.compaction.lag.ms`; `None` is for ever.
-    pub lag_max_ms: Option<u64>,
+    pub max_lag_ms: Option<u64>,
     /// `delete.retention.ms`.
-    pub tombstone_retention_ms: u64,
+    pub delete_retention_ms: u64,
 }
 
-impl Compaction {
+impl CompactionConfig {
     /// From when on a tombstone may go that is first cleaned at `time` (L-38).
-    pub(crate) fn horizon_from(&self, time: WallMs) -> WallMs {
-        WallMs(time.0.saturating_add_unsigned(self.tombstone_retention_ms))
+    pub(crate) fn delete_horizon(&self, time: WallMs) -> WallMs {
+        WallMs(time.0.saturating_add_unsigned(self.delete_retention_ms))
     }
 }
 
-impl Default for Compaction {
-    fn default() -> Compaction {
-        Compaction {
-            dirty_ppm_min: 500_000,
-            lag_min_ms: 0,
-            lag_max_ms: None,
-            tombstone_retention_ms: 86_400_000,
+impl Default for CompactionConfig {
+    fn default() -> CompactionConfig {
+        CompactionConfig {
+            min_dirty_ppm: 500_000,
+            min_lag_ms: 0,
+            max_lag_ms: None,
+            delete_retention_ms: 86_400_000,
         }
     }
 }
@@ -128,7 +130,7 @@ pub struct LogConfig {
     /// Largest batch that a client may append (`max.message.bytes`).
     pub max_message_bytes: u32,
     /// `message.timestamp.type`.
-    pub timestamp_kind: TimestampKind,
+    pub timestamp_type: TimestampKind,
     /// How far behind the broker's clock a record may be (`message.timestamp.before.max.ms`).
     pub timestamp_before_max_ms: u64,
     /// How far ahead of the broker's clock a record may be (`message.timestamp.after.max.ms`).
@@ -138,7 +140,7 @@ pub struct LogConfig {
     /// `cleanup.policy`.
     pub cleanup: CleanupPolicy,
     /// Counts where that compacts.
-    pub compaction: Compaction,
+    pub compaction: CompactionConfig,
     /// Records after which an append waits for a sync (`flush.messages`); `u64::MAX` is never.
     pub flush_messages: u64,
     /// How long something may stay unsynced (`flush.ms`); `None` leaves it to the operating system.
@@ -152,7 +154,7 @@ pub struct LogConfig {
     /// When an idle producer is forgotten (`producer.id.expiration.ms`).
     pub producer_id_expiration_ms: u64,
     /// Largest size to which one batch may decompress (`max.decompressed.message.bytes`): a few bytes could fill memory.
-    pub decompressed_bytes_max: u32,
+    pub max_decompressed_bytes: u32,
 }
 
 impl Default for LogConfig {
@@ -164,19 +166,19 @@ impl Default for LogConfig {
             index_interval_bytes: 4096,
             segment_index_bytes: 10 * 1024 * 1024,
             max_message_bytes: 1_048_588,
-            timestamp_kind: TimestampKind::CreateTime,
+            timestamp_type: TimestampKind::CreateTime,
             timestamp_before_max_ms: i64::MAX as u64,
             timestamp_after_max_ms: 3_600_000,
             compression: StoredCompression::Producer,
             cleanup: CleanupPolicy::Delete,
-            compaction: Compaction::default(),
+            compaction: CompactionConfig::default(),
             flush_messages: u64::MAX,
             flush_interval: None,
             retention_ms: Some(604_800_000),
             retention_bytes: None,
             file_delete_delay: Duration::from_secs(60),
             producer_id_expiration_ms: 86_400_000,
-            decompressed_bytes_max: 256 * 1024 * 1024,
+            max_decompressed_bytes: 256 * 1024 * 1024,
         }
     }
 }

@@ -11,9 +11,9 @@ use wire::batch::{Batch, BatchError, Record, TimestampType};
 use wire::codec::Codec;
 
 use crate::files::parse_file_name;
-use crate::log::time_of;
-use crate::producers::advance;
-use crate::segment::{ReadAhead, ScanStop, Scanner};
+use crate::log::record_timestamp;
+use crate::producers::increment_sequence;
+use crate::segment::{BatchScanner, ReadAhead, ScanError};
 
 /// How much is told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,37 +41,37 @@ pub struct DumpSummary {
 
 /// What a segment ends with that is no whole batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Damage {
+pub struct CorruptTail {
     /// How many bytes.
     pub bytes: u64,
     /// What is wrong with them.
-    pub what: String,
+    pub reason: String,
 }
 
 /// Shows every whole batch of a segment file with its position, in order; gives what stands behind the last one.
 ///
 /// # Errors
 /// The disk's, and those of `show`.
-pub fn each_batch(
+pub fn for_each_batch(
     disk: &dyn Disk,
     path: &Path,
-    show: &mut dyn FnMut(u64, &Batch) -> io::Result<()>,
-) -> io::Result<Option<Damage>> {
+    visit: &mut dyn FnMut(u64, &Batch) -> io::Result<()>,
+) -> io::Result<Option<CorruptTail>> {
     let file = disk.open(path, OpenMode::Read)?;
     let size = file.len()?;
-    let mut scanner = Scanner::new(file, path.to_owned(), 0, size, ReadAhead::Much);
+    let mut scanner = BatchScanner::new(file, path.to_owned(), 0, size, ReadAhead::Large);
     loop {
         match scanner.next_batch() {
             Ok(None) => return Ok(None),
-            Ok(Some((position, batch))) => show(position, &batch)?,
-            Err(ScanStop::Bad { position, what, .. }) => {
-                let what = what.to_string();
-                return Ok(Some(Damage {
+            Ok(Some((position, batch))) => visit(position, &batch)?,
+            Err(ScanError::Corrupt { position, reason, .. }) => {
+                let reason = reason.to_string();
+                return Ok(Some(CorruptTail {
                     bytes: size - position,
-                    what,
+                    reason,
                 }));
             }
-            Err(ScanStop::Fault(fault)) => return Err(io::Error::other(fault)),
+            Err(ScanError::Fault(fault)) => return Err(io::Error::other(fault)),
         }
     }
 }
@@ -97,13 +97,13 @@ pub fn dump_segment(
         writeln!(out, "Log starting offset: {base}")?;
     }
     let mut summary = DumpSummary::default();
-    let ended = each_batch(disk, path, &mut |position, batch| {
+    let tail = for_each_batch(disk, path, &mut |position, batch| {
         summary.batches += 1;
         write_batch(batch, position, detail, out, &mut summary)
     })?;
-    if let Some(Damage { bytes, what }) = ended {
+    if let Some(CorruptTail { bytes, reason }) = tail {
         summary.trailing_bytes = bytes;
-        writeln!(out, "Found {bytes} invalid bytes at the end of {name}: {what}")?;
+        writeln!(out, "Found {bytes} invalid bytes at the end of {name}: {reason}")?;
     }
     Ok(summary)
 }
@@ -116,8 +116,8 @@ fn write_batch(
     summary: &mut DumpSummary,
 ) -> io::Result<()> {
     let header = &batch.header;
-    let intact = batch.check().is_ok();
-    let last_sequence = sequence_of(batch, header.last_offset_delta);
+    let is_valid = batch.check().is_ok();
+    let last_sequence = sequence_at(batch, header.last_offset_delta);
     let horizon = match header.attributes.has_delete_horizon() {
         true => format!("OptionalLong[{}]", header.base_timestamp),
         false => "OptionalLong.empty".to_owned(),
@@ -126,7 +126,7 @@ fn write_batch(
         out,
         "baseOffset: {} lastOffset: {} count: {} baseSequence: {} lastSequence: {last_sequence} producerId: {} \
          producerEpoch: {} partitionLeaderEpoch: {} isTransactional: {} isControl: {} deleteHorizonMs: {horizon} \
-         position: {position} {}: {} size: {} magic: 2 compresscodec: {} crc: {} isvalid: {intact}",
+         position: {position} {}: {} size: {} magic: 2 compresscodec: {} crc: {} isvalid: {is_valid}",
         header.base_offset,
         header.last_offset(),
         header.record_count,
@@ -136,7 +136,7 @@ fn write_batch(
         header.partition_leader_epoch,
         header.attributes.is_transactional(),
         header.attributes.is_control(),
-        time_name(batch),
+        timestamp_type_name(batch),
         header.max_timestamp,
         header.size(),
         header.attributes.codec().map_or("unknown", Codec::name),
@@ -146,7 +146,7 @@ fn write_batch(
         Detail::Batches => true,
         Detail::Records | Detail::Contents => write_records(batch, detail, out, summary)?,
     };
-    if !intact || !readable {
+    if !is_valid || !readable {
         summary.bad_batches += 1;
     }
     Ok(())
@@ -159,7 +159,7 @@ fn write_records(
     out: &mut dyn Write,
     summary: &mut DumpSummary,
 ) -> io::Result<bool> {
-    let mut records = match batch.stream(BODY_BYTES_MAX) {
+    let mut records = match batch.stream(MAX_BODY_BYTES) {
         Ok(records) => records,
         Err(e) => {
             writeln!(out, "| cannot be decompressed: {e}")?;
@@ -196,11 +196,11 @@ fn write_record(batch: &Batch, record: &Record<'_>, detail: Detail, out: &mut dy
             .header
             .base_offset
             .wrapping_add(i64::from(record.offset_delta)),
-        time_name(batch),
-        time_of(&batch.header, record.timestamp_delta),
+        timestamp_type_name(batch),
+        record_timestamp(&batch.header, record.timestamp_delta),
         size(record.key),
         size(record.value),
-        sequence_of(batch, record.offset_delta),
+        sequence_at(batch, record.offset_delta),
         header_keys.join(","),
     )?;
     if batch.header.attributes.is_control() {
@@ -233,14 +233,14 @@ fn write_marker(record: &Record<'_>, out: &mut dyn Write) -> io::Result<()> {
     }
 }
 
-fn sequence_of(batch: &Batch, delta: i32) -> i32 {
+fn sequence_at(batch: &Batch, delta: i32) -> i32 {
     match batch.header.base_sequence {
         none if none < 0 => -1,
-        base => advance(base, delta),
+        base => increment_sequence(base, delta),
     }
 }
 
-fn time_name(batch: &Batch) -> &'static str {
+fn timestamp_type_name(batch: &Batch) -> &'static str {
     match batch.header.attributes.timestamp_type() {
         TimestampType::CreateTime => "CreateTime",
         TimestampType::LogAppendTime => "LogAppendTime",
@@ -248,7 +248,7 @@ fn time_name(batch: &Batch) -> &'static str {
 }
 
 /// Far above any batch that a log accepts.
-const BODY_BYTES_MAX: usize = 1024 * 1024 * 1024;
+const MAX_BODY_BYTES: usize = 1024 * 1024 * 1024;
 
 #[cfg(test)]
 mod tests {

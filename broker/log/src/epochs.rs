@@ -6,7 +6,7 @@ use ids::{LeaderEpoch, Offset};
 
 /// The first offset that was written in an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EpochStart {
+pub struct EpochEntry {
     /// The epoch.
     pub epoch: LeaderEpoch,
     /// Where it began.
@@ -15,6 +15,7 @@ pub struct EpochStart {
 
 /// Answer to "where did this epoch end" (L-51).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "OffsetAndEpoch")]
 pub enum EpochEnd {
     /// The history does not reach that epoch.
     Undefined,
@@ -29,22 +30,23 @@ pub enum EpochEnd {
 
 /// The epochs of one log, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct EpochHistory {
-    entries: Vec<EpochStart>,
+#[doc(alias = "LeaderEpochFileCache")]
+pub struct LeaderEpochCache {
+    entries: Vec<EpochEntry>,
 }
 
-impl EpochHistory {
-    /// A history from entries in any order; what contradicts growth is dropped as in [`EpochHistory::assign`].
-    pub fn from_entries(entries: impl IntoIterator<Item = EpochStart>) -> EpochHistory {
-        let mut history = EpochHistory::default();
+impl LeaderEpochCache {
+    /// A history from entries in any order; what contradicts growth is dropped as in [`LeaderEpochCache::assign`].
+    pub fn from_entries(entries: impl IntoIterator<Item = EpochEntry>) -> LeaderEpochCache {
+        let mut cache = LeaderEpochCache::default();
         for entry in entries {
-            let _ = history.assign(entry.epoch, entry.start);
+            let _ = cache.assign(entry.epoch, entry.start);
         }
-        history
+        cache
     }
 
     /// All entries, oldest first.
-    pub fn entries(&self) -> &[EpochStart] {
+    pub fn entries(&self) -> &[EpochEntry] {
         &self.entries
     }
 
@@ -54,7 +56,7 @@ impl EpochHistory {
     }
 
     /// The epoch in which the record at `offset` was written.
-    pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
+    pub fn epoch_for_offset(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.entries
             .iter()
             .rev()
@@ -70,7 +72,7 @@ impl EpochHistory {
         }
         self.entries
             .retain(|entry| entry.epoch < epoch && entry.start < start);
-        self.entries.push(EpochStart { epoch, start });
+        self.entries.push(EpochEntry { epoch, start });
         EpochChange::Changed
     }
 
@@ -126,7 +128,7 @@ impl EpochHistory {
     }
 }
 
-/// Whether an [`EpochHistory`] has to be written to disk again.
+/// Whether an [`LeaderEpochCache`] has to be written to disk again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum EpochChange {
@@ -140,20 +142,20 @@ pub enum EpochChange {
 mod tests {
     use super::*;
 
-    fn history(entries: &[(i32, i64)]) -> EpochHistory {
-        EpochHistory::from_entries(entries.iter().map(|(e, s)| EpochStart {
+    fn cache(entries: &[(i32, i64)]) -> LeaderEpochCache {
+        LeaderEpochCache::from_entries(entries.iter().map(|(e, s)| EpochEntry {
             epoch: LeaderEpoch(*e),
             start: Offset(*s),
         }))
     }
 
-    fn listed(history: &EpochHistory) -> Vec<(i32, i64)> {
-        history.entries().iter().map(|e| (e.epoch.0, e.start.0)).collect()
+    fn entries_of(cache: &LeaderEpochCache) -> Vec<(i32, i64)> {
+        cache.entries().iter().map(|e| (e.epoch.0, e.start.0)).collect()
     }
 
     #[test]
     fn the_end_of_an_epoch_is_the_start_of_the_next_one_known() {
-        let epochs = history(&[(0, 0), (2, 10), (5, 20)]);
+        let epochs = cache(&[(0, 0), (2, 10), (5, 20)]);
         let end = |epoch| epochs.end_offset_for(LeaderEpoch(epoch), Offset(33));
         let at = |epoch, end| EpochEnd::At {
             epoch: LeaderEpoch(epoch),
@@ -168,36 +170,36 @@ mod tests {
         assert_eq!(end(6), EpochEnd::Undefined);
         assert_eq!(end(-2), at(-2, 0));
         assert_eq!(
-            EpochHistory::default().end_offset_for(LeaderEpoch(0), Offset(0)),
+            LeaderEpochCache::default().end_offset_for(LeaderEpoch(0), Offset(0)),
             EpochEnd::Undefined
         );
     }
 
     #[test]
     fn assigning_removes_what_contradicts_it() {
-        let mut epochs = history(&[(0, 0), (2, 10), (5, 20)]);
+        let mut epochs = cache(&[(0, 0), (2, 10), (5, 20)]);
         assert_eq!(epochs.assign(LeaderEpoch(5), Offset(25)), EpochChange::None);
         assert_eq!(epochs.assign(LeaderEpoch(6), Offset(10)), EpochChange::Changed);
-        assert_eq!(listed(&epochs), [(0, 0), (6, 10)]);
+        assert_eq!(entries_of(&epochs), [(0, 0), (6, 10)]);
         assert_eq!(epochs.assign(LeaderEpoch(3), Offset(30)), EpochChange::Changed);
-        assert_eq!(listed(&epochs), [(0, 0), (3, 30)]);
+        assert_eq!(entries_of(&epochs), [(0, 0), (3, 30)]);
     }
 
     #[test]
     fn truncating_from_the_end_forgets_what_began_there() {
-        let mut epochs = history(&[(0, 0), (2, 10), (5, 20)]);
+        let mut epochs = cache(&[(0, 0), (2, 10), (5, 20)]);
         assert_eq!(epochs.truncate_from_end(Offset(21)), EpochChange::None);
         assert_eq!(epochs.truncate_from_end(Offset(10)), EpochChange::Changed);
-        assert_eq!(listed(&epochs), [(0, 0)]);
+        assert_eq!(entries_of(&epochs), [(0, 0)]);
     }
 
     #[test]
     fn truncating_from_the_start_moves_the_covering_epoch() {
-        let mut epochs = history(&[(0, 0), (2, 10), (5, 20)]);
+        let mut epochs = cache(&[(0, 0), (2, 10), (5, 20)]);
         assert_eq!(epochs.truncate_from_start(Offset(0)), EpochChange::None);
         assert_eq!(epochs.truncate_from_start(Offset(15)), EpochChange::Changed);
-        assert_eq!(listed(&epochs), [(2, 15), (5, 20)]);
-        assert_eq!(epochs.epoch_at(Offset(14)), None);
-        assert_eq!(epochs.epoch_at(Offset(19)), Some(LeaderEpoch(2)));
+        assert_eq!(entries_of(&epochs), [(2, 15), (5, 20)]);
+        assert_eq!(epochs.epoch_for_offset(Offset(14)), None);
+        assert_eq!(epochs.epoch_for_offset(Offset(19)), Some(LeaderEpoch(2)));
     }
 }

@@ -10,6 +10,7 @@ use ids::{Offset, ProducerId};
 
 /// The machine failed.
 #[derive(Debug, thiserror::Error)]
+#[doc(alias = "KafkaStorageException")]
 pub enum LogFault {
     /// No space left. Nothing was appended; the next append tries again.
     #[error("no space left for {}", path.display())]
@@ -18,51 +19,51 @@ pub enum LogFault {
         path: PathBuf,
     },
     /// The machine ran out of something else: descriptors, memory. Nothing is broken, and the next attempt may succeed.
-    #[error("{doing} {}: {source}", path.display())]
-    Shortage {
+    #[error("{operation} {}: {source}", path.display())]
+    Exhausted {
         /// What was tried.
-        doing: &'static str,
+        operation: &'static str,
         /// On what.
         path: PathBuf,
         /// What the operating system said.
         source: io::Error,
     },
     /// Any other error of the disk.
-    #[error("{doing} {}: {source}", path.display())]
+    #[error("{operation} {}: {source}", path.display())]
     Io {
         /// What was tried, such as `append to`.
-        doing: &'static str,
+        operation: &'static str,
         /// On what.
         path: PathBuf,
         /// What the operating system said.
         source: io::Error,
     },
     /// Bytes on the disk are not what was written there.
-    #[error("{} is damaged at {position}: {what}", path.display())]
-    Damaged {
+    #[error("{} is damaged at {position}: {reason}", path.display())]
+    Corrupt {
         /// The file.
         path: PathBuf,
         /// Byte position of the damage.
         position: u64,
         /// What is wrong with it.
-        what: String,
+        reason: String,
     },
 }
 
 /// No descriptor left for the process, for the machine, and no buffer: the standard library has no names for them.
-const DESCRIPTORS_AND_BUFFERS: [i32; 3] = [24, 23, 105];
+const EXHAUSTION_ERRNOS: [i32; 3] = [24, 23, 105];
 
-fn is_shortage(error: &io::Error) -> bool {
+fn is_exhaustion(error: &io::Error) -> bool {
     use io::ErrorKind::{Interrupted, OutOfMemory, WouldBlock};
     let code = error.raw_os_error();
     matches!(error.kind(), Interrupted | OutOfMemory | WouldBlock)
-        || code.is_some_and(|code| DESCRIPTORS_AND_BUFFERS.contains(&code))
+        || code.is_some_and(|code| EXHAUSTION_ERRNOS.contains(&code))
 }
 
 impl LogFault {
     /// Whether the log directory cannot be used any more. What ran out comes back, and damaged bytes concern one log; of any
     /// other error nobody knows what it leaves (L-55).
-    pub fn fails_directory(&self) -> bool {
+    pub fn is_log_dir_failure(&self) -> bool {
         matches!(self, LogFault::Io { .. })
     }
 
@@ -70,38 +71,50 @@ impl LogFault {
     pub fn path(&self) -> &Path {
         match self {
             LogFault::DiskFull { path }
-            | LogFault::Shortage { path, .. }
+            | LogFault::Exhausted { path, .. }
             | LogFault::Io { path, .. }
-            | LogFault::Damaged { path, .. } => path,
+            | LogFault::Corrupt { path, .. } => path,
         }
     }
 
     /// Whether something ran out, room included: whoever was refused may ask again.
-    pub fn passes(&self) -> bool {
-        matches!(self, LogFault::DiskFull { .. } | LogFault::Shortage { .. })
+    pub fn is_retriable(&self) -> bool {
+        matches!(self, LogFault::DiskFull { .. } | LogFault::Exhausted { .. })
     }
 
     /// A sync of this log failed before, and no later one can vouch for what is there. That it did was told then; this is
     /// over when the log is saved again.
-    pub(crate) fn in_doubt(dir: &Path) -> LogFault {
-        LogFault::Shortage {
-            doing: "sync",
+    pub(crate) fn needs_rewrite(dir: &Path) -> LogFault {
+        LogFault::Exhausted {
+            operation: "sync",
             path: dir.to_owned(),
             source: io::Error::other("an earlier sync failed, and what is on the disk is unknown"),
         }
     }
 
-    pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> LogFault {
+    pub(crate) fn io(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> LogFault {
         move |source| {
             let path = path.to_owned();
             #[cfg(feature = "mutants")]
             if crate::mutants::full_disk_is_broken() {
-                return LogFault::Io { doing, path, source };
+                return LogFault::Io {
+                    operation,
+                    path,
+                    source,
+                };
             }
             match source.kind() {
                 io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => LogFault::DiskFull { path },
-                _ if is_shortage(&source) => LogFault::Shortage { doing, path, source },
-                _ => LogFault::Io { doing, path, source },
+                _ if is_exhaustion(&source) => LogFault::Exhausted {
+                    operation,
+                    path,
+                    source,
+                },
+                _ => LogFault::Io {
+                    operation,
+                    path,
+                    source,
+                },
             }
         }
     }
@@ -109,13 +122,13 @@ impl LogFault {
 
 /// Why a cleaning ended before it was done.
 #[derive(Debug, thiserror::Error)]
-pub enum CleaningStop {
+pub enum CleaningError {
     /// Its log, or whoever cleans, does not want it any more.
     #[error("it was called off")]
-    CalledOff,
+    Cancelled,
     /// It would have taken the last room of the disk.
     #[error("the disk has no room for a cleaned segment beside the old one")]
-    NoRoom,
+    DiskFull,
     /// A compressed record would take more memory than a cleaning has.
     #[error(
         "a record before offset {before} decompresses to {size_bytes} bytes, more than the {limit_bytes} that \
@@ -146,20 +159,20 @@ pub struct RecordError {
     /// Place of the record within its batch, from 0.
     pub batch_index: i32,
     /// Why.
-    pub why: RecordFlaw,
+    pub reason: InvalidRecord,
 }
 
 /// What is wrong with a record.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RecordFlaw {
+pub enum InvalidRecord {
     /// A compacted topic needs keys (R-20).
     #[error("a record without a key in a compacted topic")]
-    NoKey,
+    MissingKey,
     /// Too far from the broker's clock (R-21).
-    #[error("timestamp {given} is not within {oldest} to {newest}")]
+    #[error("timestamp {actual} is not within {oldest} to {newest}")]
     TimestampOutOfRange {
         /// The record's time.
-        given: i64,
+        actual: i64,
         /// Oldest accepted.
         oldest: i64,
         /// Newest accepted.
@@ -167,13 +180,13 @@ pub enum RecordFlaw {
     },
     /// A client claims that the broker set the time (R-22).
     #[error("a timestamp type that only brokers may set")]
-    ClaimsLogAppendTime,
+    InvalidTimestampType,
 }
 
-impl RecordFlaw {
+impl InvalidRecord {
     /// Whether the batch's error is the one about timestamps (R-26).
-    pub fn concerns_time(&self) -> bool {
-        !matches!(self, RecordFlaw::NoKey)
+    pub fn is_timestamp_error(&self) -> bool {
+        !matches!(self, InvalidRecord::MissingKey)
     }
 }
 
@@ -185,18 +198,18 @@ pub enum AppendRefusal {
     NoBatch,
     /// The payload holds more than one whole batch (R-5).
     #[error("more than one batch for a partition")]
-    SeveralBatches,
+    MultipleBatches,
     /// A batch of a format before version 2 (R-5, R-35).
     #[error("batch of magic {magic}")]
-    OldMagic {
+    UnsupportedMagic {
         /// 0 or 1.
         magic: i8,
     },
     /// The client set a base offset (R-14).
-    #[error("base offset {given} instead of 0")]
+    #[error("base offset {actual} instead of 0")]
     BaseOffsetNotZero {
         /// What it set.
-        given: i64,
+        actual: i64,
     },
     /// Larger than `max.message.bytes` (R-15).
     #[error("batch of {size_bytes} bytes where {limit_bytes} are allowed")]
@@ -207,29 +220,29 @@ pub enum AppendRefusal {
         limit_bytes: u64,
     },
     /// Header or checksum wrong (R-5, R-16).
-    #[error("corrupt batch: {what}")]
+    #[error("corrupt batch: {reason}")]
     Corrupt {
         /// What is wrong.
-        what: &'static str,
+        reason: &'static str,
     },
     /// Counts, deltas or records do not agree with each other (R-17).
-    #[error("malformed batch: {what}")]
+    #[error("malformed batch: {reason}")]
     Malformed {
         /// What is wrong.
-        what: &'static str,
+        reason: &'static str,
     },
     /// Only brokers write control batches (R-18).
     #[error("control batch from a client")]
     ControlBatch,
     /// A producer id without a sequence (R-19).
     #[error("producer id {producer} without a sequence")]
-    SequenceMissing {
+    MissingSequence {
         /// The id.
         producer: ProducerId,
     },
     /// zstd from a client too old to read it back (R-6).
     #[error("zstd needs a newer produce version")]
-    ZstdTooEarly,
+    ZstdUnsupported,
     /// Codec number 5 to 7 (R-36).
     #[error("unknown compression codec {id}")]
     UnknownCodec {
@@ -237,14 +250,14 @@ pub enum AppendRefusal {
         id: u8,
     },
     /// The compressed part cannot be decompressed, or only to more than the limit (R-36).
-    #[error("records cannot be decompressed: {what}")]
-    Undecompressable {
+    #[error("records cannot be decompressed: {reason}")]
+    DecompressionFailed {
         /// What the codec said.
-        what: String,
+        reason: String,
     },
     /// Some records of the batch are refused, and with them the whole batch (R-20, R-21, R-22, R-26).
     #[error("{} records are invalid", records.len())]
-    Records {
+    InvalidRecords {
         /// Every refused record, in order.
         records: Vec<RecordError>,
     },
@@ -257,24 +270,24 @@ pub enum AppendRefusal {
         limit_bytes: u64,
     },
     /// A newer incarnation of the producer has written (T-3).
-    #[error("epoch {given} of producer {producer} while {held} is known")]
+    #[error("epoch {actual} of producer {producer} while {current} is known")]
     StaleProducerEpoch {
         /// The id.
         producer: ProducerId,
         /// The newest known.
-        held: ProducerEpoch,
+        current: ProducerEpoch,
         /// The batch's.
-        given: ProducerEpoch,
+        actual: ProducerEpoch,
     },
     /// A gap or a step back in a producer's sequence (T-4).
-    #[error("sequence {given} of producer {producer} after {held:?}")]
+    #[error("sequence {actual} of producer {producer} after {current:?}")]
     OutOfOrderSequence {
         /// The id.
         producer: ProducerId,
         /// Last sequence known; `None` if nothing was written in this epoch.
-        held: Option<i32>,
+        current: Option<i32>,
         /// First sequence of the batch.
-        given: i32,
+        actual: i32,
     },
     /// A batch outside a transaction while the producer has one open here (T-7).
     #[error("producer {producer} has a transaction open")]
@@ -284,28 +297,28 @@ pub enum AppendRefusal {
     },
     /// A marker has come since the coordinator was asked: the records would begin a transaction that nobody ends (T-20).
     #[error("the transaction of producer {producer} is over")]
-    TransactionOver {
+    TransactionEnded {
         /// The id.
         producer: ProducerId,
     },
     /// The coordinator was asked under another leadership, which cannot tell what markers came since.
     #[error("verified under another leader epoch")]
-    GuardOutdated,
+    StaleGuard,
     /// A newer coordinator has written a marker for this producer (T-27).
-    #[error("coordinator epoch {given} while {held} is known")]
-    StaleCoordinator {
+    #[error("coordinator epoch {actual} while {current} is known")]
+    StaleCoordinatorEpoch {
         /// The newest known.
-        held: CoordinatorEpoch,
+        current: CoordinatorEpoch,
         /// The marker's.
-        given: CoordinatorEpoch,
+        actual: CoordinatorEpoch,
     },
     /// A fetched batch does not continue this log (R-37).
-    #[error("batch at {given} where the log ends at {log_end}")]
+    #[error("batch at {actual} where the log ends at {log_end}")]
     NotAtLogEnd {
         /// Where this log ends.
         log_end: Offset,
         /// The batch's base offset.
-        given: Offset,
+        actual: Offset,
     },
 }
 
@@ -314,7 +327,7 @@ pub enum AppendRefusal {
 pub enum AppendError {
     /// The batch is at fault. Nothing was written.
     #[error(transparent)]
-    Refused(#[from] AppendRefusal),
+    Rejected(#[from] AppendRefusal),
     /// The machine is at fault. Nothing was appended.
     #[error(transparent)]
     Fault(#[from] LogFault),
@@ -324,10 +337,10 @@ pub enum AppendError {
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The offset is not in the log (L-44).
-    #[error("offset {asked} is not within {log_start} to {log_end}")]
+    #[error("offset {requested} is not within {log_start} to {log_end}")]
     OffsetOutOfRange {
         /// What was asked for.
-        asked: Offset,
+        requested: Offset,
         /// First offset that can be read.
         log_start: Offset,
         /// Offset behind the last record.
@@ -351,12 +364,18 @@ mod tests {
         }
         // EINTR, EAGAIN, ENOMEM, ENFILE, EMFILE, ENOBUFS.
         for code in [4, 11, 12, 23, 24, 105] {
-            assert!(matches!(fault(code), LogFault::Shortage { .. }), "{code}");
-            assert!(fault(code).passes() && !fault(code).fails_directory(), "{code}");
+            assert!(matches!(fault(code), LogFault::Exhausted { .. }), "{code}");
+            assert!(
+                fault(code).is_retriable() && !fault(code).is_log_dir_failure(),
+                "{code}"
+            );
         }
         // EIO, EACCES, EROFS.
         for code in [5, 13, 30] {
-            assert!(fault(code).fails_directory() && !fault(code).passes(), "{code}");
+            assert!(
+                fault(code).is_log_dir_failure() && !fault(code).is_retriable(),
+                "{code}"
+            );
         }
     }
 }

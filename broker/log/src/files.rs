@@ -13,7 +13,7 @@ use crate::errors::LogFault;
 use ids::Offset;
 
 /// Largest of Kafka's small text files that is read: 100,000 partitions with long names stay below.
-const CHECKPOINT_BYTES_MAX: u64 = 64 * 1024 * 1024;
+const MAX_CHECKPOINT_BYTES: u64 = 64 * 1024 * 1024;
 
 /// Says whose a partition's directory is.
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
@@ -48,9 +48,9 @@ pub(crate) fn file_name(base: Offset, suffix: &str) -> String {
 }
 
 /// A path with something behind its name.
-pub(crate) fn with_ending(path: &Path, ending: &str) -> PathBuf {
+pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut path = path.as_os_str().to_owned();
-    path.push(ending);
+    path.push(suffix);
     path.into()
 }
 
@@ -99,7 +99,7 @@ impl LazyFile {
     }
 
     /// The same file with a handle of its own.
-    pub(crate) fn again(&self) -> LazyFile {
+    pub(crate) fn duplicate(&self) -> LazyFile {
         LazyFile::new(self.disk.clone(), self.path.clone())
     }
 
@@ -109,41 +109,41 @@ impl LazyFile {
 
     /// The handle; the file must exist.
     pub(crate) fn get(&self) -> Result<Arc<dyn File>, LogFault> {
-        self.get_as(OpenMode::Write)
+        self.get_with(OpenMode::Write)
     }
 
     /// The handle; the file is created if needed.
     pub(crate) fn get_or_create(&self) -> Result<Arc<dyn File>, LogFault> {
-        self.get_as(OpenMode::CreateOrWrite)
+        self.get_with(OpenMode::CreateOrWrite)
     }
 
     /// A handle that is not kept here, unless there is one: for whoever goes through all files of a log.
-    pub(crate) fn peek(&self) -> Result<Arc<dyn File>, LogFault> {
+    pub(crate) fn get_uncached(&self) -> Result<Arc<dyn File>, LogFault> {
         let open = self.open.lock().expect("nobody panics while opening a file");
-        open.clone().map_or_else(|| self.open_anew(OpenMode::Read), Ok)
+        open.clone().map_or_else(|| self.open_file(OpenMode::Read), Ok)
     }
 
     /// Its first bytes.
-    pub(crate) fn front(&self, size_bytes: usize) -> Result<Vec<u8>, LogFault> {
+    pub(crate) fn read_prefix(&self, size_bytes: usize) -> Result<Vec<u8>, LogFault> {
         let mut bytes = vec![0; size_bytes];
         if 0 < size_bytes {
-            (self.peek()?.read_exact_at(&mut bytes, 0)).map_err(LogFault::io("read", &self.path))?;
+            (self.get_uncached()?.read_exact_at(&mut bytes, 0)).map_err(LogFault::io("read", &self.path))?;
         }
         Ok(bytes)
     }
 
-    fn get_as(&self, how: OpenMode) -> Result<Arc<dyn File>, LogFault> {
+    fn get_with(&self, mode: OpenMode) -> Result<Arc<dyn File>, LogFault> {
         let mut open = self.open.lock().expect("nobody panics while opening a file");
         if let Some(file) = &*open {
             return Ok(file.clone());
         }
-        Ok(open.insert(self.open_anew(how)?).clone())
+        Ok(open.insert(self.open_file(mode)?).clone())
     }
 
-    fn open_anew(&self, how: OpenMode) -> Result<Arc<dyn File>, LogFault> {
+    fn open_file(&self, mode: OpenMode) -> Result<Arc<dyn File>, LogFault> {
         let file = match self.is_retired.load(Ordering::Relaxed) {
             true => Err(std::io::ErrorKind::NotFound.into()),
-            false => self.disk.open(&self.path, how),
+            false => self.disk.open(&self.path, mode),
         };
         file.map_err(LogFault::io("open", &self.path))
     }
@@ -163,13 +163,13 @@ impl LazyFile {
     /// Removes the file, if it is there.
     pub(crate) fn remove(&self) -> Result<(), LogFault> {
         self.release();
-        remove_if_there(&*self.disk, &self.path)
+        remove_if_exists(&*self.disk, &self.path)
     }
 }
 
 /// Replaces a file as a whole for every process on this machine; durable only after a sync.
-pub(crate) fn write_whole(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<(), LogFault> {
-    let temporary = with_ending(path, ".tmp");
+pub(crate) fn replace_unsynced(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<(), LogFault> {
+    let temporary = with_suffix(path, ".tmp");
     let write = || {
         let file = disk.open(&temporary, OpenMode::CreateOrWrite)?;
         file.set_len(0)?;
@@ -180,7 +180,7 @@ pub(crate) fn write_whole(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<
     write().map_err(LogFault::io("write", path))
 }
 
-pub(crate) fn remove_if_there(disk: &dyn Disk, path: &Path) -> Result<(), LogFault> {
+pub(crate) fn remove_if_exists(disk: &dyn Disk, path: &Path) -> Result<(), LogFault> {
     match disk.remove_file(path) {
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(()),
         done => done.map_err(LogFault::io("remove", path)),
@@ -188,8 +188,8 @@ pub(crate) fn remove_if_there(disk: &dyn Disk, path: &Path) -> Result<(), LogFau
 }
 
 /// All of a small file; `None` if there is none.
-pub(crate) fn read_if_there(host: &LogHost, path: &Path) -> Result<Option<Vec<u8>>, LogFault> {
-    match host.disk.read_file(path, CHECKPOINT_BYTES_MAX) {
+pub(crate) fn read_if_exists(host: &LogHost, path: &Path) -> Result<Option<Vec<u8>>, LogFault> {
+    match host.disk.read_file(path, MAX_CHECKPOINT_BYTES) {
         Ok(bytes) => Ok(Some(bytes)),
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(None),
         Err(e) => Err(LogFault::io("read", path)(e)),
@@ -198,6 +198,6 @@ pub(crate) fn read_if_there(host: &LogHost, path: &Path) -> Result<Option<Vec<u8
 
 /// The same as text; `None` also where it is none.
 pub(crate) fn read_text(host: &LogHost, path: &Path) -> Result<Option<String>, LogFault> {
-    let bytes = read_if_there(host, path)?;
+    let bytes = read_if_exists(host, path)?;
     Ok(bytes.and_then(|bytes| String::from_utf8(bytes).ok()))
 }

@@ -3,7 +3,7 @@
 //! One owner mutates a [`Log`]; any number of readers use its [`ReadView`], which never waits for the owner.
 //! A [`LogDir`] is the directory that the partitions' directories lie in, with its lock, identity, checkpoints
 //! and clean-shutdown marker. Everything here is synchronous; what must not run on the owner's thread is handed
-//! out as a [`SyncJob`] or a [`Cleaning`].
+//! out as a [`SyncJob`] or a [`CleaningPass`].
 //!
 //! From the top down, and imports run down only:
 //!
@@ -39,20 +39,24 @@ mod types;
 
 pub use checkpoint::CleanShutdown;
 pub use cleaner::{
-    Cleaned, CleanerLimits, Cleaning, KeyRoom, Pacer, Progress, Replacement, Tombstones, Wanted,
+    CancelToken, CleanerLimits, CleanerStats, CleaningPass, CleaningProgress, OffsetMapSize,
+    SegmentReplacement, ThrottleFn, TombstonePolicy,
 };
-pub use config::{CleanupPolicy, Compaction, LogConfig, StoredCompression, TimestampKind};
+pub use config::{CleanupPolicy, CompactionConfig, LogConfig, StoredCompression, TimestampKind};
 pub use dir::{DirIdentity, DirOwner, LogDir, LogDirError, PartitionDir};
-pub use epochs::{EpochEnd, EpochHistory, EpochStart};
-pub use errors::{AppendError, AppendRefusal, CleaningStop, LogFault, ReadError, RecordError, RecordFlaw};
-pub use files::LogHost;
-pub use glance::Glance;
-pub use log::{
-    AbortedTransaction, ActiveProducer, AppendOutcome, Appended, Bounds, CopyProgress, DeletedSegment, Dirt,
-    Due, FileSlice, FirstBatch, FollowerAppended, LeaderAppend, Log, LogCopy, Origin, ProduceVersionLimits,
-    ReadView, Replaced, Retention, RetentionRule, SyncJob, SyncNeed, Synced, TimestampedOffset, WholeCopy,
-    Writeback, check_payload,
+pub use epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
+pub use errors::{
+    AppendError, AppendRefusal, CleaningError, InvalidRecord, LogFault, ReadError, RecordError,
 };
-pub use producers::{Entrant, Epochs, Guard, Guarded, InTransaction};
-pub use recovery::{OpenReport, Opening, TailCut};
+pub use files::LogHost;
+pub use glance::LogSummary;
+pub use log::{
+    AbortedTransaction, ActiveProducer, AppendInfo, AppendOrigin, AppendOutcome, CleanableRange,
+    CleaningReason, CompletedCopy, CopyProgress, DeletedSegment, DeletionReason, FileSlice, FirstBatch,
+    FollowerAppendInfo, FutureLog, LeaderAppendParams, Log, LogBounds, ProduceVersionLimits, ReadView,
+    ReplacedFiles, RetentionLimits, SyncAction, SyncJob, SyncReceipt, TimestampedOffset, Writeback,
+    check_payload,
+};
+pub use producers::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
+pub use recovery::{OpenOptions, OpenReport, TruncatedTail};
 pub use types::{CoordinatorEpoch, ProducerEpoch, TopicPartition};

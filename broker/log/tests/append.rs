@@ -6,20 +6,23 @@ use bytes::Bytes;
 use host::{OsDisk, WallMs};
 use ids::{LeaderEpoch, Offset};
 use partition_log::{
-    AppendError, AppendOutcome, AppendRefusal, FirstBatch, LeaderAppend, Log, LogConfig, LogFault, Origin,
-    ReadError, SyncNeed, TimestampKind,
+    AppendError, AppendOrigin, AppendOutcome, AppendRefusal, FirstBatch, LeaderAppendParams, Log, LogConfig,
+    LogFault, ReadError, SyncAction, TimestampKind,
 };
 use support::*;
 use wire::batch::TimestampType;
 
 #[test]
 fn a_batch_gets_the_next_offsets_and_the_leaders_epoch_and_keeps_its_bytes() {
-    let (_disk, mut log) = fresh(LogConfig::default());
+    let (_disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(3));
     let sent = values(2);
-    let appended = log.append_as_leader(None, &sent, by_leader(4)).unwrap();
+    let appended = log.append_as_leader(None, &sent, leader_params(4)).unwrap();
 
-    assert_eq!((appended.first, appended.last), (Offset(3), Offset(4)));
+    assert_eq!(
+        (appended.first_offset, appended.last_offset),
+        (Offset(3), Offset(4))
+    );
     assert_eq!(appended.log_append_time, None);
     assert_eq!(appended.outcome, AppendOutcome::Written);
     let stored = &batches(&log.view(), Offset(3))[0];
@@ -31,11 +34,11 @@ fn a_batch_gets_the_next_offsets_and_the_leaders_epoch_and_keeps_its_bytes() {
 
 #[test]
 fn an_append_is_one_write() {
-    let (disk, mut log) = fresh(LogConfig::default());
+    let (disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(1));
     let (before, _) = disk.writes_and_syncs();
     for _ in 0..100 {
-        append(&mut log, &sized(10, 100));
+        append(&mut log, &sized_batch(10, 100));
     }
     assert_eq!(disk.writes_and_syncs().0 - before, 100);
 }
@@ -49,7 +52,7 @@ fn what_is_appended_is_read_on_a_real_disk() {
         ..LogConfig::default()
     };
     let mut log = Log::create(&host_on(OsDisk), &path, config.clone(), TOPIC, NOW).unwrap();
-    let sent: Vec<_> = (1..40).map(|n| sized(n % 7 + 1, 50)).collect();
+    let sent: Vec<_> = (1..40).map(|n| sized_batch(n % 7 + 1, 50)).collect();
     for batch in &sent {
         append(&mut log, batch);
     }
@@ -61,25 +64,25 @@ fn what_is_appended_is_read_on_a_real_disk() {
     assert_eq!(payloads(&log), expected);
 
     let job = log.close().unwrap().unwrap();
-    log.synced(job.run().unwrap());
+    log.finish_sync(job.run().unwrap());
     let end = log.log_end();
     drop(log);
-    let (log, report) = Log::open(&host_on(OsDisk), &path, config, clean(), NOW).unwrap();
+    let (log, report) = Log::open(&host_on(OsDisk), &path, config, clean_options(), NOW).unwrap();
     assert_eq!((log.log_end(), report.scanned_bytes), (end, 0));
-    assert_eq!(log.topic(), Some(TOPIC));
+    assert_eq!(log.topic_id(), Some(TOPIC));
     assert_eq!(payloads(&log), expected);
 }
 
 #[test]
 fn log_append_time_is_the_brokers_and_stands_in_the_answer() {
     let config = LogConfig {
-        timestamp_kind: TimestampKind::LogAppendTime,
+        timestamp_type: TimestampKind::LogAppendTime,
         ..LogConfig::default()
     };
-    let (_disk, mut log) = fresh(config);
-    let later = LeaderAppend {
+    let (_disk, mut log) = new_log(config);
+    let later = LeaderAppendParams {
         now: WallMs(NOW.0 + 5_000),
-        ..by_leader(0)
+        ..leader_params(0)
     };
     let sent = values(3);
     let appended = log.append_as_leader(None, &sent, later).unwrap();
@@ -98,59 +101,62 @@ fn log_append_time_is_the_brokers_and_stands_in_the_answer() {
 
 #[test]
 fn a_duplicate_answers_with_the_offsets_and_time_of_the_first() {
-    let (_disk, mut log) = fresh(LogConfig::default());
+    let (_disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(5));
-    append(&mut log, &sequenced(9, 0, 0, 3));
+    append(&mut log, &idempotent_batch(9, 0, 0, 3));
     let end = log.log_end();
-    let again = append(&mut log, &sequenced(9, 0, 0, 3));
+    let again = append(&mut log, &idempotent_batch(9, 0, 0, 3));
 
     assert_eq!(again.outcome, AppendOutcome::Duplicate);
-    assert_eq!((again.first, again.last), (Offset(5), Offset(7)));
+    assert_eq!((again.first_offset, again.last_offset), (Offset(5), Offset(7)));
     assert_eq!(again.log_append_time, Some(WallMs(NOW.0 + 2)));
     assert_eq!(log.log_end(), end);
 }
 
 #[test]
 fn a_log_knows_a_repeated_batch_before_it_is_appended() {
-    let (_disk, mut log) = fresh(LogConfig::default());
-    append(&mut log, &sequenced(9, 0, 0, 3));
+    let (_disk, mut log) = new_log(LogConfig::default());
+    append(&mut log, &idempotent_batch(9, 0, 0, 3));
 
-    assert!(log.repeats(&sequenced(9, 0, 0, 3)));
+    assert!(log.is_duplicate(&idempotent_batch(9, 0, 0, 3)));
     assert!(
-        !log.repeats(&sequenced(9, 0, 0, 4)),
+        !log.is_duplicate(&idempotent_batch(9, 0, 0, 4)),
         "other bounds are another batch"
     );
-    assert!(!log.repeats(&sequenced(9, 1, 0, 3)), "another epoch too");
-    assert!(!log.repeats(&values(3)));
+    assert!(
+        !log.is_duplicate(&idempotent_batch(9, 1, 0, 3)),
+        "another epoch too"
+    );
+    assert!(!log.is_duplicate(&values(3)));
 }
 
 #[test]
 fn a_gap_in_the_sequence_is_refused_and_nothing_is_written() {
-    let (_disk, mut log) = fresh(LogConfig::default());
-    append(&mut log, &sequenced(9, 0, 0, 3));
-    let refused = refusal(log.append_as_leader(None, &sequenced(9, 0, 4, 1), by_leader(0)));
+    let (_disk, mut log) = new_log(LogConfig::default());
+    append(&mut log, &idempotent_batch(9, 0, 0, 3));
+    let refused = refusal(log.append_as_leader(None, &idempotent_batch(9, 0, 4, 1), leader_params(0)));
 
     assert!(matches!(
         refused,
         AppendRefusal::OutOfOrderSequence {
-            held: Some(2),
-            given: 4,
+            current: Some(2),
+            actual: 4,
             ..
         }
     ));
     assert_eq!(log.log_end(), Offset(3));
-    append(&mut log, &sequenced(9, 0, 3, 1));
+    append(&mut log, &idempotent_batch(9, 0, 3, 1));
 }
 
 #[test]
 fn reads_begin_at_the_batch_that_holds_the_offset_and_end_at_the_bound() {
-    let (_disk, mut log) = fresh(LogConfig::default());
+    let (_disk, mut log) = new_log(LogConfig::default());
     let sizes: Vec<_> = (0..200)
-        .map(|_| append(&mut log, &sized(3, 40)).size_bytes)
+        .map(|_| append(&mut log, &sized_batch(3, 40)).size_bytes)
         .collect();
     let view = log.view();
     let read = |from, upto, max| {
-        view.read(Offset(from), Offset(upto), max, FirstBatch::Whole)
+        view.read(Offset(from), Offset(upto), max, FirstBatch::Always)
             .unwrap()
     };
 
@@ -166,7 +172,7 @@ fn reads_begin_at_the_batch_that_holds_the_offset_and_end_at_the_bound() {
     assert!(read(600, 600, u32::MAX).is_none());
     for outside in [-1, 601] {
         let error = view
-            .read(Offset(outside), Offset(600), 10, FirstBatch::Whole)
+            .read(Offset(outside), Offset(600), 10, FirstBatch::Always)
             .unwrap_err();
         assert!(matches!(
             error,
@@ -180,9 +186,9 @@ fn reads_begin_at_the_batch_that_holds_the_offset_and_end_at_the_bound() {
 
 #[test]
 fn the_first_batch_comes_whole_or_not_at_all() {
-    let (_disk, mut log) = fresh(LogConfig::default());
-    let size = append(&mut log, &sized(3, 400)).size_bytes;
-    append(&mut log, &sized(3, 400));
+    let (_disk, mut log) = new_log(LogConfig::default());
+    let size = append(&mut log, &sized_batch(3, 400)).size_bytes;
+    append(&mut log, &sized_batch(3, 400));
     let view = log.view();
     let read = |max, first| {
         view.read(Offset(0), Offset(6), max, first)
@@ -190,7 +196,7 @@ fn the_first_batch_comes_whole_or_not_at_all() {
             .map(|slice| slice.size_bytes)
     };
 
-    assert_eq!(read(1, FirstBatch::Whole), Some(size));
+    assert_eq!(read(1, FirstBatch::Always), Some(size));
     assert_eq!(read(1, FirstBatch::WithinLimit), None);
     assert_eq!(read(size + 7, FirstBatch::WithinLimit), Some(size + 7));
     assert_eq!(read(u32::MAX, FirstBatch::WithinLimit), Some(2 * size));
@@ -198,12 +204,14 @@ fn the_first_batch_comes_whole_or_not_at_all() {
 
 #[test]
 fn a_follower_keeps_offsets_and_epochs() {
-    let (_disk, mut leader) = fresh(LogConfig::default());
+    let (_disk, mut leader) = new_log(LogConfig::default());
     append(&mut leader, &values(3));
-    leader.begin_epoch(LeaderEpoch(2));
-    leader.append_as_leader(None, &values(2), by_leader(2)).unwrap();
+    leader.assign_epoch_start(LeaderEpoch(2));
+    leader
+        .append_as_leader(None, &values(2), leader_params(2))
+        .unwrap();
     let fetched = read_all(&leader.view(), Offset::ZERO);
-    let (_disk, mut follower) = fresh(LogConfig::default());
+    let (_disk, mut follower) = new_log(LogConfig::default());
     let cut = fetched.slice(..fetched.len() - 1);
     let appended = follower.append_as_follower(&cut, LeaderEpoch(2), NOW).unwrap();
     assert_eq!(appended.log_end, Offset(3));
@@ -216,11 +224,13 @@ fn a_follower_keeps_offsets_and_epochs() {
 
 #[test]
 fn a_follower_refuses_damage_gaps_back_and_leaves_newer_epochs_out() {
-    let (_disk, mut leader) = fresh(LogConfig::default());
+    let (_disk, mut leader) = new_log(LogConfig::default());
     append(&mut leader, &values(3));
-    leader.append_as_leader(None, &values(2), by_leader(5)).unwrap();
+    leader
+        .append_as_leader(None, &values(2), leader_params(5))
+        .unwrap();
     let fetched = read_all(&leader.view(), Offset::ZERO);
-    let (_disk, mut follower) = fresh(LogConfig::default());
+    let (_disk, mut follower) = new_log(LogConfig::default());
 
     let mut damaged = fetched.to_vec();
     damaged[80] ^= 1;
@@ -229,7 +239,7 @@ fn a_follower_refuses_damage_gaps_back_and_leaves_newer_epochs_out() {
         .unwrap_err();
     assert!(matches!(
         refused,
-        AppendError::Refused(AppendRefusal::Corrupt { .. })
+        AppendError::Rejected(AppendRefusal::Corrupt { .. })
     ));
     assert_eq!(follower.log_end(), Offset(0));
 
@@ -242,21 +252,21 @@ fn a_follower_refuses_damage_gaps_back_and_leaves_newer_epochs_out() {
         .unwrap_err();
     assert!(matches!(
         again,
-        AppendError::Refused(AppendRefusal::NotAtLogEnd {
+        AppendError::Rejected(AppendRefusal::NotAtLogEnd {
             log_end: Offset(3),
-            given: Offset(0)
+            actual: Offset(0)
         })
     ));
 }
 
 #[test]
 fn an_empty_follower_begins_at_the_batch_that_its_end_lies_within() {
-    let (_disk, mut leader) = fresh(LogConfig::default());
+    let (_disk, mut leader) = new_log(LogConfig::default());
     append(&mut leader, &values(3));
     append(&mut leader, &values(3));
     let fetched = read_all(&leader.view(), Offset(3));
-    let (_disk, mut follower) = fresh(LogConfig::default());
-    follower.restart_at(Offset(4)).unwrap();
+    let (_disk, mut follower) = new_log(LogConfig::default());
+    follower.truncate_fully_and_start_at(Offset(4)).unwrap();
     follower
         .append_as_follower(&fetched, LeaderEpoch(0), NOW)
         .unwrap();
@@ -266,12 +276,12 @@ fn an_empty_follower_begins_at_the_batch_that_its_end_lies_within() {
 
 #[test]
 fn a_full_disk_refuses_and_recovers_by_itself() {
-    let (disk, mut log) = fresh(LogConfig::default());
+    let (disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(3));
     let before = read_all(&log.view(), Offset::ZERO);
     disk.set_capacity(Some(before.len() as u64 + 300));
     let error = log
-        .append_as_leader(None, &sized(10, 100), by_leader(0))
+        .append_as_leader(None, &sized_batch(10, 100), leader_params(0))
         .unwrap_err();
     assert!(
         matches!(error, AppendError::Fault(LogFault::DiskFull { .. })),
@@ -281,9 +291,9 @@ fn a_full_disk_refuses_and_recovers_by_itself() {
 
     disk.set_capacity(None);
     append(&mut log, &values(2));
-    assert_eq!(spans(&log.view()), [(0, 2), (3, 4)]);
-    let (log, report) = reopen(&disk, LogConfig::default(), recovering(0));
-    assert_eq!((log.log_end(), report.tail_cut), (Offset(5), None));
+    assert_eq!(offset_ranges(&log.view()), [(0, 2), (3, 4)]);
+    let (log, report) = reopen(&disk, LogConfig::default(), unclean_options(0));
+    assert_eq!((log.log_end(), report.truncated_tail), (Offset(5), None));
 }
 
 #[test]
@@ -295,12 +305,16 @@ fn a_disk_that_is_full_at_any_moment_costs_nothing_that_was_appended() {
     };
     let mut refused = 0;
     for capacity in (200..4_000).step_by(37) {
-        let (disk, mut log) = fresh(config.clone());
+        let (disk, mut log) = new_log(config.clone());
         disk.set_capacity(Some(capacity));
         for n in 0..30 {
             let end = log.log_end();
-            match log.append_as_leader(None, &sequenced(9, 0, end.0 as i32, 1), by_leader(n / 10)) {
-                Ok(appended) => assert_eq!(appended.first, end),
+            match log.append_as_leader(
+                None,
+                &idempotent_batch(9, 0, end.0 as i32, 1),
+                leader_params(n / 10),
+            ) {
+                Ok(appended) => assert_eq!(appended.first_offset, end),
                 Err(AppendError::Fault(LogFault::DiskFull { .. })) => refused += 1,
                 Err(other) => panic!("{other}"),
             }
@@ -309,17 +323,19 @@ fn a_disk_that_is_full_at_any_moment_costs_nothing_that_was_appended() {
         for _ in 0..10 {
             let end = log.log_end();
             // Epochs never go back: a log in which they did would be cut there.
-            let batch = sequenced(9, 0, end.0 as i32, 1);
+            let batch = idempotent_batch(9, 0, end.0 as i32, 1);
             assert_eq!(
-                log.append_as_leader(None, &batch, by_leader(3)).unwrap().first,
+                log.append_as_leader(None, &batch, leader_params(3))
+                    .unwrap()
+                    .first_offset,
                 end
             );
         }
         publish_all(&mut log);
         let before = read_all(&log.view(), Offset::ZERO);
-        let (log, report) = reopen(&disk, config.clone(), recovering(0));
+        let (log, report) = reopen(&disk, config.clone(), unclean_options(0));
         assert_eq!(
-            (read_all(&log.view(), Offset::ZERO), report.tail_cut),
+            (read_all(&log.view(), Offset::ZERO), report.truncated_tail),
             (before, None),
             "{capacity}"
         );
@@ -336,16 +352,16 @@ fn a_follower_whose_disk_is_full_has_whatever_came_before() {
         index_interval_bytes: 100,
         ..LogConfig::default()
     };
-    let (_disk, mut leader) = fresh(LogConfig::default());
-    let batches: Vec<_> = (0..30).map(|n| sequenced(9, 0, n, 1)).collect();
+    let (_disk, mut leader) = new_log(LogConfig::default());
+    let batches: Vec<_> = (0..30).map(|n| idempotent_batch(9, 0, n, 1)).collect();
     for batch in &batches {
-        leader.append_as_leader(None, batch, by_leader(0)).unwrap();
+        leader.append_as_leader(None, batch, leader_params(0)).unwrap();
     }
     publish_all(&mut leader);
     let fetched = read_all(&leader.view(), Offset::ZERO);
     let (mut in_part, mut refused) = (0, 0);
     for capacity in (200..4_000).step_by(7) {
-        let (disk, mut log) = fresh(config.clone());
+        let (disk, mut log) = new_log(config.clone());
         disk.set_capacity(Some(capacity));
         let appended = log.append_as_follower(&fetched, LeaderEpoch(0), NOW);
         let end = log.log_end();
@@ -365,7 +381,7 @@ fn a_follower_whose_disk_is_full_has_whatever_came_before() {
         for (n, batch) in batches.iter().enumerate() {
             // The last five of a producer are known.
             let is_known = (end.0 - 5..end.0).contains(&(n as i64));
-            assert_eq!(log.repeats(batch), is_known, "{capacity}: {n} of {end}");
+            assert_eq!(log.is_duplicate(batch), is_known, "{capacity}: {n} of {end}");
         }
         disk.set_capacity(None);
         let rest = read_all(&leader.view(), end);
@@ -374,8 +390,12 @@ fn a_follower_whose_disk_is_full_has_whatever_came_before() {
         }
         publish_all(&mut log);
         assert!(read_all(&log.view(), Offset::ZERO) == fetched, "{capacity}");
-        let (log, report) = reopen(&disk, config.clone(), recovering(0));
-        assert_eq!((log.log_end(), report.tail_cut), (Offset(30), None), "{capacity}");
+        let (log, report) = reopen(&disk, config.clone(), unclean_options(0));
+        assert_eq!(
+            (log.log_end(), report.truncated_tail),
+            (Offset(30), None),
+            "{capacity}"
+        );
     }
     assert!(
         50 < refused && 200 < in_part,
@@ -389,13 +409,13 @@ fn flush_messages_asks_for_a_sync_before_the_answer() {
         flush_messages: 3,
         ..LogConfig::default()
     };
-    let (_disk, mut log) = fresh(config);
-    assert_eq!(append(&mut log, &values(2)).sync, SyncNeed::None);
-    assert_eq!(append(&mut log, &values(1)).sync, SyncNeed::BeforeAnswer);
+    let (_disk, mut log) = new_log(config);
+    assert_eq!(append(&mut log, &values(2)).sync, SyncAction::None);
+    assert_eq!(append(&mut log, &values(1)).sync, SyncAction::BeforeResponse);
     sync(&mut log);
 
     assert_eq!(log.recovery_point(), Offset(3));
-    assert_eq!(append(&mut log, &values(1)).sync, SyncNeed::None);
+    assert_eq!(append(&mut log, &values(1)).sync, SyncAction::None);
     assert!(log.sync_job().unwrap().is_some());
 }
 
@@ -405,34 +425,36 @@ fn what_is_foreseen_as_one_write_is_one_and_no_sync() {
         segment_bytes: 20_000,
         ..LogConfig::default()
     };
-    let (disk, mut log) = fresh(config);
-    let (batch, mut foreseen) = (sized(5, 100), 0);
+    let (disk, mut log) = new_log(config);
+    let (batch, mut predicted) = (sized_batch(5, 100), 0);
     for turn in 0..200 {
         match turn {
             50 => log.release_idle().unwrap(),
-            100 => log.begin_epoch(LeaderEpoch(1)),
+            100 => log.assign_epoch_start(LeaderEpoch(1)),
             _ => {}
         }
-        let (is_one, (writes, syncs)) = (log.is_one_write(batch.bytes.len()), disk.writes_and_syncs());
-        let appended = log.append_as_leader(None, &batch, by_leader(turn / 100)).unwrap();
+        let (is_one, (writes, syncs)) = (log.is_single_write(batch.bytes.len()), disk.writes_and_syncs());
+        let appended = log
+            .append_as_leader(None, &batch, leader_params(turn / 100))
+            .unwrap();
         if is_one {
             assert_eq!(
                 (disk.writes_and_syncs(), appended.sync),
-                ((writes + 1, syncs), SyncNeed::None)
+                ((writes + 1, syncs), SyncAction::None)
             );
-            foreseen += 1;
+            predicted += 1;
         }
     }
-    assert!((185..195).contains(&foreseen), "{foreseen}");
+    assert!((185..195).contains(&predicted), "{predicted}");
 }
 
 #[test]
 fn every_whole_piece_of_two_mib_is_written_back_once() {
-    let (_disk, mut log) = fresh(LogConfig::default());
-    let batch = sized(10, 60_000);
+    let (_disk, mut log) = new_log(LogConfig::default());
+    let batch = sized_batch(10, 60_000);
     let due = (1..=11).filter(|_| {
         append(&mut log, &batch);
-        log.writeback_due().is_some()
+        log.next_writeback().is_some()
     });
     assert_eq!(due.collect::<Vec<_>>(), [4, 7, 11]);
     assert_eq!(log.recovery_point(), Offset::ZERO, "it promises nothing");
@@ -440,9 +462,9 @@ fn every_whole_piece_of_two_mib_is_written_back_once() {
 
 #[test]
 fn an_idle_log_gives_its_files_back_and_goes_on() {
-    let (_disk, mut log) = fresh(LogConfig::default());
+    let (_disk, mut log) = new_log(LogConfig::default());
     for _ in 0..50 {
-        append(&mut log, &sized(5, 100));
+        append(&mut log, &sized_batch(5, 100));
     }
     let before = read_all(&log.view(), Offset::ZERO);
     log.release_idle().unwrap();
@@ -454,16 +476,16 @@ fn an_idle_log_gives_its_files_back_and_goes_on() {
 
 #[test]
 fn a_coordinators_records_need_no_sequence_and_an_old_sync_says_nothing_after_a_cut() {
-    let (_disk, mut log) = fresh(LogConfig::default());
-    let coordinator = LeaderAppend {
-        origin: Origin::Coordinator,
-        ..by_leader(0)
+    let (_disk, mut log) = new_log(LogConfig::default());
+    let coordinator = LeaderAppendParams {
+        origin: AppendOrigin::Coordinator,
+        ..leader_params(0)
     };
     log.append_as_leader(None, &values(4), coordinator).unwrap();
     let job = log.sync_job().unwrap().unwrap();
     log.truncate_to(Offset(0)).unwrap();
     log.append_as_leader(None, &values(4), coordinator).unwrap();
-    log.synced(job.run().unwrap());
+    log.finish_sync(job.run().unwrap());
 
     assert_eq!(log.recovery_point(), Offset(0));
 }
@@ -471,12 +493,13 @@ fn a_coordinators_records_need_no_sequence_and_an_old_sync_says_nothing_after_a_
 /// A replica was removed and made anew while its sync was on the way.
 #[test]
 fn a_sync_of_a_log_that_is_gone_says_nothing_of_the_next() {
-    let ((_disk, mut gone), (_other, mut next)) = (fresh(LogConfig::default()), fresh(LogConfig::default()));
-    append(&mut gone, &values(4));
+    let ((_disk, mut deleted), (_other, mut next)) =
+        (new_log(LogConfig::default()), new_log(LogConfig::default()));
+    append(&mut deleted, &values(4));
     append(&mut next, &values(4));
-    let job = gone.sync_job().unwrap().unwrap();
+    let job = deleted.sync_job().unwrap().unwrap();
 
-    next.synced(job.run().unwrap());
+    next.finish_sync(job.run().unwrap());
 
     assert_eq!(next.recovery_point(), Offset(0));
 }
@@ -491,16 +514,19 @@ fn a_full_disk_without_room_for_index_entries_does_not_keep_records_from_becomin
     };
     let mut without_indexes = 0;
     for capacity in (200..4_000).step_by(37) {
-        let (disk, mut log) = fresh(config.clone());
+        let (disk, mut log) = new_log(config.clone());
         if let Some(job) = log.sync_job().unwrap() {
-            log.synced(job.run().unwrap());
+            log.finish_sync(job.run().unwrap());
         }
         disk.set_capacity(Some(capacity));
-        while log.append_as_leader(None, &sized(1, 50), by_leader(0)).is_ok() {}
+        while log
+            .append_as_leader(None, &sized_batch(1, 50), leader_params(0))
+            .is_ok()
+        {}
         let end = log.log_end();
         let job = log.sync_job().expect("a full disk is no reason to give up");
         if let Some(job) = job {
-            log.synced(job.run().unwrap());
+            log.finish_sync(job.run().unwrap());
         }
         let point = log.recovery_point();
         without_indexes += usize::from(point < end);
@@ -509,10 +535,10 @@ fn a_full_disk_without_room_for_index_entries_does_not_keep_records_from_becomin
 
         disk.set_capacity(None);
         disk.crash(capacity);
-        let (log, report) = reopen(&disk, config.clone(), recovering(point.0));
+        let (log, report) = reopen(&disk, config.clone(), unclean_options(point.0));
         let after = read_all(&log.view(), Offset::ZERO);
         assert_eq!(
-            (log.log_end(), after, report.tail_cut),
+            (log.log_end(), after, report.truncated_tail),
             (end, before, None),
             "{capacity}"
         );

@@ -5,12 +5,12 @@ mod support;
 use host::{Disk, WallMs};
 use ids::{LeaderEpoch, Offset};
 use partition_log::{
-    AppendOutcome, CleanupPolicy, EpochEnd, FirstBatch, LogConfig, Opening, ReadError, RetentionRule,
-    SyncNeed,
+    AppendOutcome, CleanupPolicy, DeletionReason, EpochEnd, FirstBatch, LogConfig, OpenOptions, ReadError,
+    SyncAction,
 };
 use support::*;
 
-fn small() -> LogConfig {
+fn small_segments() -> LogConfig {
     LogConfig {
         segment_bytes: 1_000,
         index_interval_bytes: 100,
@@ -22,10 +22,10 @@ fn small() -> LogConfig {
 #[test]
 fn a_truncated_log_is_as_if_it_had_never_been_longer() {
     for end in [0, 3, 27, 30, 57, 60] {
-        let (_disk, mut short) = fresh(small());
-        let (disk, mut long) = fresh(small());
+        let (_disk, mut short) = new_log(small_segments());
+        let (disk, mut long) = new_log(small_segments());
         for n in 0..20 {
-            let batch = sequenced(9, 0, n * 3, 3);
+            let batch = idempotent_batch(9, 0, n * 3, 3);
             if n * 3 < end {
                 append(&mut short, &batch);
             }
@@ -34,7 +34,7 @@ fn a_truncated_log_is_as_if_it_had_never_been_longer() {
         long.truncate_to(Offset(end.into())).unwrap();
         assert_eq!(long.bounds(), short.bounds(), "{end}");
         for log in [&mut short, &mut long] {
-            append(log, &sequenced(9, 0, end, 3));
+            append(log, &idempotent_batch(9, 0, end, 3));
             append(log, &values(40));
         }
         assert_eq!(
@@ -42,14 +42,14 @@ fn a_truncated_log_is_as_if_it_had_never_been_longer() {
             read_all(&short.view(), Offset::ZERO),
             "{end}"
         );
-        let (found, report) = reopen(&disk, small(), recovering(0));
-        assert_eq!((found.log_end(), report.tail_cut), (long.log_end(), None));
+        let (found, report) = reopen(&disk, small_segments(), unclean_options(0));
+        assert_eq!((found.log_end(), report.truncated_tail), (long.log_end(), None));
     }
 }
 
 #[test]
 fn an_end_inside_a_batch_takes_the_whole_batch() {
-    let (_disk, mut log) = fresh(small());
+    let (_disk, mut log) = new_log(small_segments());
     append(&mut log, &values(3));
     append(&mut log, &values(3));
     log.truncate_to(Offset(4)).unwrap();
@@ -58,9 +58,10 @@ fn an_end_inside_a_batch_takes_the_whole_batch() {
 
 #[test]
 fn truncation_takes_epochs_watermark_and_recovery_point_back() {
-    let (_disk, mut log) = fresh(small());
+    let (_disk, mut log) = new_log(small_segments());
     for epoch in 0..4 {
-        log.append_as_leader(None, &values(5), by_leader(epoch)).unwrap();
+        log.append_as_leader(None, &values(5), leader_params(epoch))
+            .unwrap();
     }
     publish_all(&mut log);
     sync(&mut log);
@@ -95,9 +96,9 @@ fn truncation_takes_epochs_watermark_and_recovery_point_back() {
 /// answers every fetch with the same divergence, at the log end: the epoch has to go, or this repeats for ever.
 #[test]
 fn an_epoch_in_which_nothing_was_written_goes_with_a_truncation_to_the_log_end() {
-    let (_disk, mut log) = fresh(small());
-    log.append_as_leader(None, &values(5), by_leader(0)).unwrap();
-    log.begin_epoch(LeaderEpoch(1));
+    let (_disk, mut log) = new_log(small_segments());
+    log.append_as_leader(None, &values(5), leader_params(0)).unwrap();
+    log.assign_epoch_start(LeaderEpoch(1));
     publish_all(&mut log);
     assert_eq!(log.latest_epoch(), Some(LeaderEpoch(1)));
 
@@ -113,26 +114,29 @@ fn an_epoch_in_which_nothing_was_written_goes_with_a_truncation_to_the_log_end()
 
 #[test]
 fn truncation_takes_producers_back() {
-    let (_disk, mut log) = fresh(small());
+    let (_disk, mut log) = new_log(small_segments());
     for n in 0..30 {
-        append(&mut log, &sequenced(9, 0, n, 1));
+        append(&mut log, &idempotent_batch(9, 0, n, 1));
     }
     log.truncate_to(Offset(17)).unwrap();
-    refusal(log.append_as_leader(None, &sequenced(9, 0, 18, 1), by_leader(0)));
-    assert_eq!(append(&mut log, &sequenced(9, 0, 17, 1)).first, Offset(17));
+    refusal(log.append_as_leader(None, &idempotent_batch(9, 0, 18, 1), leader_params(0)));
+    assert_eq!(
+        append(&mut log, &idempotent_batch(9, 0, 17, 1)).first_offset,
+        Offset(17)
+    );
 }
 
 /// A broker that starts may lead thousands of logs in one moment, most of them without a record to come.
 #[test]
 fn a_new_leader_knows_its_epoch_at_once_and_writes_it_with_the_first_record() {
-    let (disk, mut log) = fresh(small());
+    let (disk, mut log) = new_log(small_segments());
     append(&mut log, &values(5));
     let written = || {
         let text = disk.read_file(&dir().join("leader-epoch-checkpoint"), 100);
         String::from_utf8(text.unwrap()).unwrap()
     };
-    log.begin_epoch(LeaderEpoch(7));
-    log.begin_epoch(LeaderEpoch(6));
+    log.assign_epoch_start(LeaderEpoch(7));
+    log.assign_epoch_start(LeaderEpoch(6));
 
     let end = EpochEnd::At {
         epoch: LeaderEpoch(7),
@@ -141,27 +145,27 @@ fn a_new_leader_knows_its_epoch_at_once_and_writes_it_with_the_first_record() {
     assert_eq!(log.view().end_offset_for_epoch(LeaderEpoch(7)), end);
     assert_eq!(written(), "0\n1\n0 0\n");
 
-    log.append_as_leader(None, &values(1), by_leader(7)).unwrap();
+    log.append_as_leader(None, &values(1), leader_params(7)).unwrap();
     assert_eq!(written(), "0\n2\n0 0\n7 5\n");
 }
 
 #[test]
 fn a_restart_forgets_an_epoch_in_which_nothing_was_written() {
-    let (disk, mut log) = fresh(small());
+    let (disk, mut log) = new_log(small_segments());
     append(&mut log, &values(5));
-    log.begin_epoch(LeaderEpoch(7));
+    log.assign_epoch_start(LeaderEpoch(7));
 
-    let (log, _) = reopen(&disk, small(), recovering(0));
+    let (log, _) = reopen(&disk, small_segments(), unclean_options(0));
     assert_eq!(log.latest_epoch(), Some(LeaderEpoch(0)));
 }
 
 #[test]
 fn restarting_elsewhere_leaves_nothing_behind() {
-    let (disk, mut log) = fresh(small());
+    let (disk, mut log) = new_log(small_segments());
     for n in 0..30 {
-        append(&mut log, &sequenced(9, 0, n, 1));
+        append(&mut log, &idempotent_batch(9, 0, n, 1));
     }
-    log.restart_at(Offset(1_000)).unwrap();
+    log.truncate_fully_and_start_at(Offset(1_000)).unwrap();
 
     let bounds = log.view().bounds();
     assert_eq!(
@@ -171,27 +175,30 @@ fn restarting_elsewhere_leaves_nothing_behind() {
     assert_eq!(log.latest_epoch(), None);
     assert_eq!(files(&disk, ".log"), ["00000000000000001000.log"]);
     assert_eq!(files(&disk, ".snapshot"), Vec::<String>::new());
-    assert_eq!(append(&mut log, &sequenced(9, 0, 5, 1)).first, Offset(1_000));
+    assert_eq!(
+        append(&mut log, &idempotent_batch(9, 0, 5, 1)).first_offset,
+        Offset(1_000)
+    );
 }
 
 #[test]
 fn the_log_start_only_rises_and_need_not_be_a_boundary() {
-    let (_disk, mut log) = fresh(small());
+    let (_disk, mut log) = new_log(small_segments());
     for _ in 0..10 {
         append(&mut log, &values(3));
     }
     log.publish(Offset(20), Offset(20));
-    assert_eq!(log.raise_log_start(Offset(7)).unwrap(), Offset(7));
-    assert_eq!(log.raise_log_start(Offset(5)).unwrap(), Offset(7));
+    assert_eq!(log.increment_log_start(Offset(7)).unwrap(), Offset(7));
+    assert_eq!(log.increment_log_start(Offset(5)).unwrap(), Offset(7));
     assert!(matches!(
-        log.raise_log_start(Offset(21)),
+        log.increment_log_start(Offset(21)),
         Err(ReadError::OffsetOutOfRange { .. })
     ));
 
     let view = log.view();
-    assert!(view.read(Offset(6), Offset(30), 100, FirstBatch::Whole).is_err());
+    assert!(view.read(Offset(6), Offset(30), 100, FirstBatch::Always).is_err());
     let slice = view
-        .read(Offset(7), Offset(30), 100, FirstBatch::Whole)
+        .read(Offset(7), Offset(30), 100, FirstBatch::Always)
         .unwrap()
         .unwrap();
     assert_eq!(slice.base_offset, Offset(6));
@@ -199,30 +206,35 @@ fn the_log_start_only_rises_and_need_not_be_a_boundary() {
 
 #[test]
 fn segments_below_the_log_start_go_and_readers_keep_what_they_hold() {
-    let (disk, mut log) = fresh(LogConfig {
+    let (disk, mut log) = new_log(LogConfig {
         cleanup: CleanupPolicy::Compact,
-        ..small()
+        ..small_segments()
     });
     for n in 0..30 {
         let mut builder = wire::batch::BatchBuilder::new(wire::codec::Codec::None);
         builder.append(NOW.0 + n, Some(b"k"), Some(&[b'x'; 60]), &[]);
-        append(&mut log, &parsed(builder));
+        append(&mut log, &build_parsed(builder));
     }
     let view = log.view();
-    let held = view
-        .read(Offset(0), Offset(30), 10_000, FirstBatch::Whole)
+    let stored = view
+        .read(Offset(0), Offset(30), 10_000, FirstBatch::Always)
         .unwrap()
         .unwrap();
-    let before = held.read().unwrap();
-    log.raise_log_start(Offset(17)).unwrap();
+    let before = stored.read().unwrap();
+    log.increment_log_start(Offset(17)).unwrap();
     let deleted = log.delete_old_segments(NOW).unwrap();
 
-    assert!(!deleted.is_empty() && deleted.iter().all(|gone| gone.rule == RetentionRule::LogStart));
-    assert_eq!(held.read().unwrap(), before);
+    assert!(
+        !deleted.is_empty()
+            && deleted
+                .iter()
+                .all(|removed| removed.reason == DeletionReason::LogStart)
+    );
+    assert_eq!(stored.read().unwrap(), before);
     assert!(
         deleted
             .iter()
-            .flat_map(|gone| &gone.paths)
+            .flat_map(|removed| &removed.paths)
             .all(|path| disk.exists(path).unwrap())
     );
     assert!(
@@ -232,23 +244,23 @@ fn segments_below_the_log_start_go_and_readers_keep_what_they_hold() {
             .unwrap()
             <= 17
     );
-    let opening = Opening {
+    let options = OpenOptions {
         log_start: Offset(17),
-        ..recovering(0)
+        ..unclean_options(0)
     };
-    let (log, _) = reopen(&disk, small(), opening);
+    let (log, _) = reopen(&disk, small_segments(), options);
     assert_eq!((log.log_start(), log.log_end()), (Offset(17), Offset(30)));
     assert_eq!(files(&disk, ".deleted"), Vec::<String>::new());
 }
 
 #[test]
 fn retention_by_size_keeps_at_least_the_limit_and_never_passes_the_watermark() {
-    let (_disk, mut log) = fresh(LogConfig {
+    let (_disk, mut log) = new_log(LogConfig {
         retention_bytes: Some(2_500),
-        ..small()
+        ..small_segments()
     });
     for _ in 0..40 {
-        append(&mut log, &sized(1, 100));
+        append(&mut log, &sized_batch(1, 100));
     }
     let size = log.view().size_bytes();
     log.publish(Offset(12), Offset(12));
@@ -256,9 +268,9 @@ fn retention_by_size_keeps_at_least_the_limit_and_never_passes_the_watermark() {
         .delete_old_segments(NOW)
         .unwrap()
         .iter()
-        .map(|gone| gone.rule)
+        .map(|deleted| deleted.reason)
         .collect();
-    assert_eq!(first, [RetentionRule::Size, RetentionRule::Size]);
+    assert_eq!(first, [DeletionReason::Size, DeletionReason::Size]);
     assert_eq!(log.log_start(), Offset(10));
 
     publish_all(&mut log);
@@ -269,21 +281,25 @@ fn retention_by_size_keeps_at_least_the_limit_and_never_passes_the_watermark() {
 
 #[test]
 fn retention_by_age_may_take_everything() {
-    let (disk, mut log) = fresh(LogConfig {
+    let (disk, mut log) = new_log(LogConfig {
         retention_ms: Some(1_000),
-        ..small()
+        ..small_segments()
     });
     for n in 0..20 {
-        append(&mut log, &at_time(NOW.0 + n));
+        append(&mut log, &batch_at(NOW.0 + n));
     }
     assert_eq!(log.delete_old_segments(WallMs(NOW.0 + 1_000)).unwrap(), []);
     let deleted = log.delete_old_segments(WallMs(NOW.0 + 1_020)).unwrap();
 
-    assert!(deleted.iter().all(|gone| gone.rule == RetentionRule::Age));
+    assert!(
+        deleted
+            .iter()
+            .all(|removed| removed.reason == DeletionReason::Age)
+    );
     assert_eq!((log.log_start(), log.log_end()), (Offset(20), Offset(20)));
     assert_eq!(files(&disk, ".log"), ["00000000000000000020.log"]);
     assert_eq!(log.delete_old_segments(WallMs(i64::MAX)).unwrap(), []);
-    assert_eq!(append(&mut log, &at_time(NOW.0)).first, Offset(20));
+    assert_eq!(append(&mut log, &batch_at(NOW.0)).first_offset, Offset(20));
 }
 
 /// Who has no room deletes records to make some: that must not need room itself.
@@ -291,18 +307,18 @@ fn retention_by_age_may_take_everything() {
 fn a_full_disk_does_not_keep_records_from_being_deleted() {
     let config = LogConfig {
         retention_ms: Some(1_000),
-        ..small()
+        ..small_segments()
     };
-    let (disk, mut log) = fresh(config.clone());
+    let (disk, mut log) = new_log(config.clone());
     for n in 0..40 {
         let epoch = i32::try_from(n).unwrap() / 5;
-        log.append_as_leader(None, &at_time(NOW.0 + n), by_leader(epoch))
+        log.append_as_leader(None, &batch_at(NOW.0 + n), leader_params(epoch))
             .unwrap();
     }
     publish_all(&mut log);
     disk.set_capacity(Some(0));
 
-    assert_eq!(log.raise_log_start(Offset(12)).unwrap(), Offset(12));
+    assert_eq!(log.increment_log_start(Offset(12)).unwrap(), Offset(12));
     let deleted = log.delete_old_segments(WallMs(NOW.0 + 1_040)).unwrap();
     let kept = files(&disk, ".log");
     assert_eq!(
@@ -313,33 +329,33 @@ fn a_full_disk_does_not_keep_records_from_being_deleted() {
     assert!(!deleted.is_empty());
 
     disk.set_capacity(None);
-    log.append_as_leader(None, &values(1), by_leader(7)).unwrap();
-    let (end, shown) = (log.log_end(), log.view().epochs());
-    let opening = Opening {
+    log.append_as_leader(None, &values(1), leader_params(7)).unwrap();
+    let (end, rendered) = (log.log_end(), log.view().epochs());
+    let options = OpenOptions {
         log_start: log.log_start(),
-        ..recovering(0)
+        ..unclean_options(0)
     };
     drop(log);
-    let (log, report) = reopen(&disk, config, opening);
-    assert_eq!((log.log_end(), report.tail_cut), (end, None));
-    assert_eq!(log.view().epochs(), shown);
+    let (log, report) = reopen(&disk, config, options);
+    assert_eq!((log.log_end(), report.truncated_tail), (end, None));
+    assert_eq!(log.view().epochs(), rendered);
 }
 
 /// A follower cut its log on a full disk, where the indexes and the epochs had no room. What was cut off was gone, yet its
 /// producer counted as one that had written it: leading, the replica acknowledged the repeated batch, and had it nowhere.
 #[test]
 fn what_a_full_disk_has_cut_off_is_forgotten_with_its_producer() {
-    let config = small();
+    let config = small_segments();
     for end in 0..30 {
-        let (disk, mut log) = fresh(config.clone());
-        let batches: Vec<_> = (0..30).map(|n| sequenced(9, 0, n, 1)).collect();
+        let (disk, mut log) = new_log(config.clone());
+        let batches: Vec<_> = (0..30).map(|n| idempotent_batch(9, 0, n, 1)).collect();
         for (n, batch) in batches.iter().enumerate() {
-            log.append_as_leader(None, batch, by_leader(n as i32 / 5))
+            log.append_as_leader(None, batch, leader_params(n as i32 / 5))
                 .unwrap();
         }
         disk.set_capacity(Some(0));
 
-        assert_eq!(log.truncate_to(Offset(end)).unwrap(), SyncNeed::BeforeAnswer);
+        assert_eq!(log.truncate_to(Offset(end)).unwrap(), SyncAction::BeforeResponse);
 
         assert_eq!(log.log_end(), Offset(end));
         let kept = log.view().epochs();
@@ -349,19 +365,19 @@ fn what_a_full_disk_has_cut_off_is_forgotten_with_its_producer() {
         );
         disk.set_capacity(None);
         for (n, batch) in batches.iter().enumerate().skip(end as usize) {
-            let appended = log.append_as_leader(None, batch, by_leader(6)).unwrap();
+            let appended = log.append_as_leader(None, batch, leader_params(6)).unwrap();
             assert_eq!(
-                (appended.outcome, appended.first),
+                (appended.outcome, appended.first_offset),
                 (AppendOutcome::Written, Offset(n as i64)),
                 "cut to {end}"
             );
         }
         publish_all(&mut log);
-        let (before, shown) = (read_all(&log.view(), Offset::ZERO), log.view().epochs());
+        let (before, rendered) = (read_all(&log.view(), Offset::ZERO), log.view().epochs());
         drop(log);
-        let (log, report) = reopen(&disk, config.clone(), recovering(0));
-        assert_eq!(report.tail_cut, None, "cut to {end}");
+        let (log, report) = reopen(&disk, config.clone(), unclean_options(0));
+        assert_eq!(report.truncated_tail, None, "cut to {end}");
         assert!(read_all(&log.view(), Offset::ZERO) == before, "cut to {end}");
-        assert_eq!(log.view().epochs(), shown, "cut to {end}");
+        assert_eq!(log.view().epochs(), rendered, "cut to {end}");
     }
 }

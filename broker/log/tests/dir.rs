@@ -7,7 +7,7 @@ use std::path::Path;
 use host::{Disk, OpenMode, OsDisk, SimDisk};
 use ids::Offset;
 use partition_log::{
-    CleanShutdown, DirOwner, Log, LogConfig, LogDir, LogDirError, LogHost, Opening, TopicPartition,
+    CleanShutdown, DirOwner, Log, LogConfig, LogDir, LogDirError, LogHost, OpenOptions, TopicPartition,
 };
 use support::*;
 
@@ -34,7 +34,7 @@ fn a_new_directory_gets_an_identity_and_keeps_it() {
     let home = tempfile::tempdir().unwrap();
     let path = home.path().join("logs");
     let host = host_on(OsDisk);
-    assert_eq!(LogDir::identity(&host, &path).unwrap(), None);
+    assert_eq!(LogDir::read_meta_properties(&host, &path).unwrap(), None);
     let first = LogDir::open(&host, &path, &owner("abc", 1)).unwrap();
     let id = first.id();
     assert!(matches!(
@@ -52,7 +52,10 @@ fn a_new_directory_gets_an_identity_and_keeps_it() {
     );
     assert_eq!(LogDir::open(&host, &path, &owner("abc", 1)).unwrap().id(), id);
     assert_eq!(
-        LogDir::identity(&host, &path).unwrap().unwrap().directory_id,
+        LogDir::read_meta_properties(&host, &path)
+            .unwrap()
+            .unwrap()
+            .directory_id,
         Some(id)
     );
 }
@@ -66,7 +69,7 @@ fn a_directory_of_another_cluster_or_node_is_refused_and_not_touched() {
 
     let other = LogDir::open(&host, Path::new("/logs"), &owner("xyz", 1)).unwrap_err();
     assert!(
-        matches!(&other, LogDirError::OtherCluster { held, given, .. } if held == "abc" && given == "xyz")
+        matches!(&other, LogDirError::ClusterIdMismatch { stored, expected: actual, .. } if stored == "abc" && actual == "xyz")
     );
     let other = LogDir::open(&host, Path::new("/logs"), &owner("abc", 2)).unwrap_err();
     assert_eq!(other.to_string(), "/logs belongs to node 1, not to 2");
@@ -79,7 +82,7 @@ fn a_directory_of_another_cluster_or_node_is_refused_and_not_touched() {
         .set_len(3)
         .unwrap();
     let damaged = LogDir::open(&host, Path::new("/logs"), &owner("abc", 1)).unwrap_err();
-    assert!(matches!(damaged, LogDirError::UnreadableIdentity { .. }));
+    assert!(matches!(damaged, LogDirError::InvalidMetaProperties { .. }));
 }
 
 #[test]
@@ -101,18 +104,18 @@ fn checkpoints_have_kafkas_names_and_text_and_come_back() {
         assert_eq!(String::from_utf8(bytes).unwrap(), text);
     }
     disk.crash(3);
-    let expected = Opening {
+    let expected = OpenOptions {
         recover_from: Some(Offset(7)),
         log_start: Offset(2),
         high_watermark: Offset(6),
-        cleaned_upto: Offset::ZERO,
+        first_dirty_offset: Offset::ZERO,
     };
-    assert_eq!(open(&host).opening(&orders()), expected);
+    assert_eq!(open(&host).open_options(&orders()), expected);
     let unknown = TopicPartition {
         topic: "other".into(),
         partition: 0,
     };
-    assert_eq!(open(&host).opening(&unknown).recover_from, Some(Offset(0)));
+    assert_eq!(open(&host).open_options(&unknown).recover_from, Some(Offset(0)));
 }
 
 #[test]
@@ -125,7 +128,7 @@ fn the_clean_marker_is_used_up_by_the_next_start() {
         broker_epoch: Some(42),
         unserved: Vec::new(),
     };
-    dir.mark_clean(&mark).unwrap();
+    dir.write_clean_shutdown(&mark).unwrap();
     drop(dir);
     let bytes = disk
         .read_file(Path::new("/logs/.kafka_cleanshutdown"), 100)
@@ -139,12 +142,12 @@ fn the_clean_marker_is_used_up_by_the_next_start() {
     assert_eq!(open(&host).clean_shutdown(), mark, "a start that went no further");
     let mut dir = open(&host);
     assert_eq!(dir.clean_shutdown(), mark);
-    dir.take_into_use().unwrap();
-    assert_eq!(dir.opening(&orders()).recover_from, None);
+    dir.clear_clean_shutdown().unwrap();
+    assert_eq!(dir.open_options(&orders()).recover_from, None);
     disk.crash(9);
     let dir = open(&host);
     assert_eq!(dir.clean_shutdown(), None);
-    assert_eq!(dir.opening(&orders()).recover_from, Some(Offset(0)));
+    assert_eq!(dir.open_options(&orders()).recover_from, Some(Offset(0)));
 }
 
 #[test]
@@ -161,8 +164,15 @@ fn a_partition_lives_across_restarts_until_it_is_deleted() {
         (found.len(), &found[0].partition, &found[0].path),
         (1, &orders(), &path)
     );
-    let (log, _) = Log::open(&host, &path, LogConfig::default(), dir.opening(&orders()), NOW).unwrap();
-    assert_eq!((log.topic(), log.log_end()), (Some(TOPIC), Offset(3)));
+    let (log, _) = Log::open(
+        &host,
+        &path,
+        LogConfig::default(),
+        dir.open_options(&orders()),
+        NOW,
+    )
+    .unwrap();
+    assert_eq!((log.topic_id(), log.log_end()), (Some(TOPIC), Offset(3)));
 
     let renamed = dir.delete_partition(&orders()).unwrap();
     assert!(
@@ -170,16 +180,10 @@ fn a_partition_lives_across_restarts_until_it_is_deleted() {
             && renamed.to_str().unwrap().ends_with("-delete")
     );
     assert_eq!(dir.partitions().unwrap(), []);
-    assert_eq!(
-        dir.unfinished_deletions().unwrap(),
-        std::slice::from_ref(&renamed)
-    );
+    assert_eq!(dir.pending_deletions().unwrap(), std::slice::from_ref(&renamed));
     dir.remove(&renamed).unwrap();
     dir.remove(&renamed).unwrap();
-    assert_eq!(
-        dir.unfinished_deletions().unwrap(),
-        Vec::<std::path::PathBuf>::new()
-    );
+    assert_eq!(dir.pending_deletions().unwrap(), Vec::<std::path::PathBuf>::new());
 }
 
 /// Kafka gives its directories an id since 3.7. One from before could not be used.
@@ -200,9 +204,11 @@ fn a_directory_without_an_id_gets_one_and_keeps_it() {
     let id = open(&host).id();
     disk.crash(3);
     assert_eq!(open(&host).id(), id);
-    let held = LogDir::identity(&host, Path::new("/logs")).unwrap().unwrap();
+    let stored = LogDir::read_meta_properties(&host, Path::new("/logs"))
+        .unwrap()
+        .unwrap();
     assert_eq!(
-        (held.cluster_id.as_str(), held.node_id, held.directory_id),
+        (stored.cluster_id.as_str(), stored.node_id, stored.directory_id),
         ("abc", 1, Some(id))
     );
 }
@@ -231,8 +237,8 @@ fn each_directory_is_taken_for_what_kafka_takes_it_for() {
         found.iter().map(|one| one.partition.to_string()).collect()
     };
     assert_eq!(names(dir.partitions().unwrap()), ["orders-0"]);
-    assert_eq!(names(dir.copies_on_the_move().unwrap()), ["orders-1"]);
-    let deleted = dir.unfinished_deletions().unwrap();
+    assert_eq!(names(dir.future_logs().unwrap()), ["orders-1"]);
+    let deleted = dir.pending_deletions().unwrap();
     assert_eq!(deleted.len(), 2, "{deleted:?}");
 }
 
@@ -255,15 +261,12 @@ fn a_stray_partition_is_kept_and_not_listed() {
             NOW,
         )
         .unwrap();
-        let stray = dir.set_aside_as_stray(&partition).unwrap();
+        let stray = dir.rename_to_stray(&partition).unwrap();
         assert!(stray.file_name().unwrap().len() <= 255);
         assert!(disk.exists(&stray.join("partition.metadata")).unwrap());
     }
     assert_eq!(dir.partitions().unwrap(), []);
-    assert_eq!(
-        dir.unfinished_deletions().unwrap(),
-        Vec::<std::path::PathBuf>::new()
-    );
+    assert_eq!(dir.pending_deletions().unwrap(), Vec::<std::path::PathBuf>::new());
 }
 
 /// A mark that could not be lowered on a full disk counted as lowered, and was never written down.
@@ -273,23 +276,23 @@ fn what_a_full_disk_kept_from_being_written_is_still_owed() {
     let host = host_on(disk.clone());
     let mut dir = open(&host);
     dir.write_recovery_points(&[(orders(), Offset(9))]).unwrap();
-    let held = |dir: &LogDir| dir.opening(&orders()).recover_from;
+    let stored = |dir: &LogDir| dir.open_options(&orders()).recover_from;
 
     disk.set_capacity(Some(0));
     assert!(dir.lower_recovery_point(&orders(), Offset(4)).is_err());
-    assert!(dir.forget(&orders()).is_err());
-    dir.note_recovery_point(&orders(), Offset(4));
-    assert!(dir.write_noted_recovery_points().is_err());
+    assert!(dir.remove_from_checkpoints(&orders()).is_err());
+    dir.update_recovery_point(&orders(), Offset(4));
+    assert!(dir.checkpoint_recovery_points().is_err());
     disk.set_capacity(None);
     dir.lower_recovery_point(&orders(), Offset(4)).unwrap();
     drop(dir);
     let mut dir = open(&host);
-    assert_eq!(held(&dir), Some(Offset(4)));
+    assert_eq!(stored(&dir), Some(Offset(4)));
 
     disk.set_capacity(Some(0));
-    assert!(dir.forget(&orders()).is_err());
+    assert!(dir.remove_from_checkpoints(&orders()).is_err());
     disk.set_capacity(None);
-    dir.forget(&orders()).unwrap();
+    dir.remove_from_checkpoints(&orders()).unwrap();
     drop(dir);
-    assert_eq!(held(&open(&host)), Some(Offset(0)));
+    assert_eq!(stored(&open(&host)), Some(Offset(0)));
 }

@@ -4,10 +4,10 @@ mod support;
 
 use host::{Disk, OpenMode, SyncFault};
 use ids::{LeaderEpoch, Offset};
-use partition_log::{AppendOutcome, EpochEnd, Log, LogConfig, LogFault, SyncNeed};
+use partition_log::{AppendOutcome, EpochEnd, Log, LogConfig, LogFault, SyncAction};
 use support::*;
 
-fn small() -> LogConfig {
+fn small_segments() -> LogConfig {
     LogConfig {
         segment_bytes: 3_000,
         index_interval_bytes: 100,
@@ -15,33 +15,33 @@ fn small() -> LogConfig {
     }
 }
 
-fn fail_a_sync(disk: &host::SimDisk, log: &mut Log) {
+fn fail_sync(disk: &host::SimDisk, log: &mut Log) {
     disk.fail_next_sync(SyncFault::Fails);
     let job = log.sync_job().unwrap().unwrap();
     assert!(matches!(job.run(), Err(LogFault::Io { .. })));
 }
 
 /// As a process that is killed: it says nothing of what it knew.
-fn killed_and_started(disk: &host::SimDisk, log: Log) -> Log {
+fn kill_and_reopen(disk: &host::SimDisk, log: Log) -> Log {
     let point = log.recovery_point();
     drop(log);
-    reopen(disk, small(), recovering(point.0)).0
+    reopen(disk, small_segments(), unclean_options(point.0)).0
 }
 
 #[test]
 fn what_a_failed_sync_was_to_save_survives_a_loss_of_power_after_the_next_start() {
     for synced_later in [false, true] {
         for seed in 0..24 {
-            let (disk, mut log) = fresh(small());
+            let (disk, mut log) = new_log(small_segments());
             append(&mut log, &values(20));
             sync(&mut log);
             for _ in 0..40 {
-                append(&mut log, &sized(3, 60));
+                append(&mut log, &sized_batch(3, 60));
             }
             assert!(3 < files(&disk, ".log").len(), "several segments are concerned");
-            fail_a_sync(&disk, &mut log);
+            fail_sync(&disk, &mut log);
 
-            let mut log = killed_and_started(&disk, log);
+            let mut log = kill_and_reopen(&disk, log);
             let there = read_all(&log.view(), Offset::ZERO);
             if synced_later {
                 append(&mut log, &values(1));
@@ -50,7 +50,7 @@ fn what_a_failed_sync_was_to_save_survives_a_loss_of_power_after_the_next_start(
             }
             disk.crash(seed);
 
-            let (log, report) = reopen(&disk, small(), recovering(log.recovery_point().0));
+            let (log, report) = reopen(&disk, small_segments(), unclean_options(log.recovery_point().0));
             let left = read_all(&log.view(), Offset::ZERO);
             assert!(
                 left.starts_with(&there),
@@ -64,7 +64,7 @@ fn what_a_failed_sync_was_to_save_survives_a_loss_of_power_after_the_next_start(
 /// Two syncs of one log ran together. One was told of the failure, and the other vouched for what was lost.
 #[test]
 fn no_later_sync_vouches_for_what_a_failed_one_was_to_save() {
-    let (disk, mut log) = fresh(small());
+    let (disk, mut log) = new_log(small_segments());
     append(&mut log, &values(3));
     let one = log.sync_job().unwrap().unwrap();
     append(&mut log, &values(3));
@@ -72,7 +72,7 @@ fn no_later_sync_vouches_for_what_a_failed_one_was_to_save() {
     disk.fail_next_sync(SyncFault::Fails);
     assert!(one.run().is_err());
 
-    assert!(log.is_in_doubt());
+    assert!(log.needs_rewrite());
     assert!(other.run().is_err());
     append(&mut log, &values(3));
     assert!(log.sync_job().is_err());
@@ -84,19 +84,19 @@ fn no_later_sync_vouches_for_what_a_failed_one_was_to_save() {
 #[test]
 fn a_log_is_saved_again_after_a_failed_sync() {
     for seed in 0..24 {
-        let (disk, mut log) = fresh(small());
+        let (disk, mut log) = new_log(small_segments());
         for _ in 0..40 {
-            append(&mut log, &sized(3, 60));
+            append(&mut log, &sized_batch(3, 60));
         }
-        fail_a_sync(&disk, &mut log);
+        fail_sync(&disk, &mut log);
 
-        log.save_again().unwrap();
+        log.rewrite_unsynced().unwrap();
 
-        assert!(!log.is_in_doubt());
+        assert!(!log.needs_rewrite());
         assert_eq!(log.recovery_point(), Offset(120));
         let there = read_all(&log.view(), Offset::ZERO);
         disk.crash(seed);
-        let (log, _) = reopen(&disk, small(), recovering(120));
+        let (log, _) = reopen(&disk, small_segments(), unclean_options(120));
         assert_eq!(read_all(&log.view(), Offset::ZERO), there, "seed {seed}");
     }
 }
@@ -105,19 +105,20 @@ fn a_log_is_saved_again_after_a_failed_sync() {
 #[test]
 fn epochs_are_written_again_before_the_recovery_point_passes_them() {
     for seed in 0..24 {
-        let (disk, mut log) = fresh(small());
+        let (disk, mut log) = new_log(small_segments());
         for epoch in 0..4 {
-            log.append_as_leader(None, &values(3), by_leader(epoch)).unwrap();
+            log.append_as_leader(None, &values(3), leader_params(epoch))
+                .unwrap();
         }
         publish_all(&mut log);
-        fail_a_sync(&disk, &mut log);
+        fail_sync(&disk, &mut log);
 
-        let mut log = killed_and_started(&disk, log);
-        log.append_as_leader(None, &values(3), by_leader(4)).unwrap();
+        let mut log = kill_and_reopen(&disk, log);
+        log.append_as_leader(None, &values(3), leader_params(4)).unwrap();
         sync(&mut log);
         disk.crash(seed);
 
-        let (log, _) = reopen(&disk, small(), recovering(15));
+        let (log, _) = reopen(&disk, small_segments(), unclean_options(15));
         for epoch in 0..4 {
             let end = EpochEnd::At {
                 epoch: LeaderEpoch(epoch),
@@ -135,11 +136,11 @@ fn epochs_are_written_again_before_the_recovery_point_passes_them() {
 /// Ten thousand of them are opened at a start.
 #[test]
 fn a_log_with_nothing_behind_its_recovery_point_is_not_written_again() {
-    let (disk, mut log) = fresh(small());
+    let (disk, mut log) = new_log(small_segments());
     append(&mut log, &values(20));
     sync(&mut log);
     let before = disk.writes_and_syncs();
-    let log = killed_and_started(&disk, log);
+    let log = kill_and_reopen(&disk, log);
     assert_eq!(disk.writes_and_syncs(), before);
     assert_eq!(log.log_end(), Offset(20));
 }
@@ -149,33 +150,33 @@ fn a_log_with_nothing_behind_its_recovery_point_is_not_written_again() {
 fn a_batch_that_is_sent_again_is_answered_once_the_first_one_is_durable() {
     let config = LogConfig {
         flush_messages: 5,
-        ..small()
+        ..small_segments()
     };
-    let (_disk, mut log) = fresh(config);
-    let batch = sequenced(9, 0, 0, 2);
-    assert_eq!(append(&mut log, &batch).sync, SyncNeed::None);
+    let (_disk, mut log) = new_log(config);
+    let batch = idempotent_batch(9, 0, 0, 2);
+    assert_eq!(append(&mut log, &batch).sync, SyncAction::None);
 
     let again = append(&mut log, &batch);
     assert_eq!(
         (again.outcome, again.sync),
-        (AppendOutcome::Duplicate, SyncNeed::BeforeAnswer)
+        (AppendOutcome::Duplicate, SyncAction::BeforeResponse)
     );
 
     sync(&mut log);
     let again = append(&mut log, &batch);
     assert_eq!(
         (again.outcome, again.sync),
-        (AppendOutcome::Duplicate, SyncNeed::None)
+        (AppendOutcome::Duplicate, SyncAction::None)
     );
 }
 
 /// One segment held everything, and the disk was full: all its records were deleted, and no byte came back.
 #[test]
 fn a_segment_of_deleted_records_goes_though_it_is_the_last_one_and_the_disk_is_full() {
-    let (disk, mut log) = fresh(LogConfig::default());
-    append(&mut log, &sequenced(9, 0, 0, 30));
+    let (disk, mut log) = new_log(LogConfig::default());
+    append(&mut log, &idempotent_batch(9, 0, 0, 30));
     disk.set_capacity(Some(0));
-    log.raise_log_start(Offset(30)).unwrap();
+    log.increment_log_start(Offset(30)).unwrap();
 
     let deleted = log.delete_old_segments(NOW).unwrap();
 
@@ -184,7 +185,10 @@ fn a_segment_of_deleted_records_goes_though_it_is_the_last_one_and_the_disk_is_f
         disk.remove_file(path).unwrap();
     }
     disk.set_capacity(None);
-    assert_eq!(append(&mut log, &sequenced(9, 0, 30, 1)).first, Offset(30));
+    assert_eq!(
+        append(&mut log, &idempotent_batch(9, 0, 30, 1)).first_offset,
+        Offset(30)
+    );
     let name = dir().join("00000000000000000030.log");
     assert!(disk.open(&name, OpenMode::Read).is_ok());
 }

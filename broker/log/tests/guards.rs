@@ -4,8 +4,8 @@ mod support;
 
 use ids::{LeaderEpoch, ProducerId};
 use partition_log::{
-    AppendError, AppendOutcome, AppendRefusal, Appended, Entrant, Epochs, Guard, Guarded, InTransaction,
-    LeaderAppend, Log, LogConfig, Origin, ProducerEpoch,
+    AppendError, AppendInfo, AppendOrigin, AppendOutcome, AppendRefusal, EpochPolicy, LeaderAppendParams,
+    Log, LogConfig, ProducerEpoch, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus,
 };
 use support::*;
 use wire::batch::{BatchBuilder, EndTxnMarker, ProducerState};
@@ -14,35 +14,41 @@ use wire::codec::Codec;
 const ID: i64 = 7;
 
 fn log() -> Log {
-    fresh(LogConfig::default()).1
+    new_log(LogConfig::default()).1
 }
 
-fn ask(log: &mut Log, epoch: i16, sequence: i32, epochs: Epochs) -> Guarded {
+fn start_verification(
+    log: &mut Log,
+    epoch: i16,
+    sequence: i32,
+    epoch_policy: EpochPolicy,
+) -> VerificationStatus {
     let (producer, epoch) = (ProducerId(ID), ProducerEpoch(epoch));
-    log.guard(
-        Entrant {
+    log.start_verification(
+        TxnProducer {
             producer,
             epoch,
             sequence,
-            epochs,
+            epoch_policy,
         },
         LeaderEpoch(0),
         NOW,
     )
 }
 
-fn guard(log: &mut Log, epoch: i16, sequence: i32, epochs: Epochs) -> Guard {
-    let (Guarded::Settled(guard) | Guarded::Unverified(guard)) = ask(log, epoch, sequence, epochs);
+fn guard(log: &mut Log, epoch: i16, sequence: i32, epoch_policy: EpochPolicy) -> VerificationGuard {
+    let (VerificationStatus::NotRequired(guard) | VerificationStatus::Required(guard)) =
+        start_verification(log, epoch, sequence, epoch_policy);
     guard
 }
 
-fn write_under(
+fn write_in_epoch(
     log: &mut Log,
     leader_epoch: i32,
     epoch: i16,
     base_sequence: i32,
-    guard: Guard,
-) -> Result<Appended, AppendError> {
+    guard: VerificationGuard,
+) -> Result<AppendInfo, AppendError> {
     let producer = ProducerState {
         id: ID,
         epoch,
@@ -51,40 +57,45 @@ fn write_under(
     let mut builder = BatchBuilder::new(Codec::None).producer(producer).transactional();
     builder.append(NOW.0, None, Some(b"v"), &[]);
     log.append_as_leader(
-        Some(InTransaction::Records(guard)),
-        &parsed(builder),
-        by_leader(leader_epoch),
+        Some(TxnAppend::Records(guard)),
+        &build_parsed(builder),
+        leader_params(leader_epoch),
     )
 }
 
-fn write(log: &mut Log, epoch: i16, sequence: i32, guard: Guard) -> Result<Appended, AppendError> {
-    write_under(log, 0, epoch, sequence, guard)
+fn write(
+    log: &mut Log,
+    epoch: i16,
+    sequence: i32,
+    guard: VerificationGuard,
+) -> Result<AppendInfo, AppendError> {
+    write_in_epoch(log, 0, epoch, sequence, guard)
 }
 
-fn begin(log: &mut Log, epoch: i16, epochs: Epochs) -> Guard {
-    let guard = guard(log, epoch, 0, epochs);
+fn begin_txn(log: &mut Log, epoch: i16, epoch_policy: EpochPolicy) -> VerificationGuard {
+    let guard = guard(log, epoch, 0, epoch_policy);
     write(log, epoch, 0, guard).unwrap();
     guard
 }
 
-fn mark(
+fn write_marker(
     log: &mut Log,
     producer_epoch: i16,
     coordinator_epoch: i32,
-    epochs: Epochs,
-) -> Result<Appended, AppendError> {
+    epoch_policy: EpochPolicy,
+) -> Result<AppendInfo, AppendError> {
     let marker = EndTxnMarker {
         producer_id: ID,
         producer_epoch,
         committed: true,
         coordinator_epoch,
     };
-    let append = LeaderAppend {
-        origin: Origin::Coordinator,
-        ..by_leader(0)
+    let append = LeaderAppendParams {
+        origin: AppendOrigin::Coordinator,
+        ..leader_params(0)
     };
     log.append_as_leader(
-        Some(InTransaction::Marker(epochs)),
+        Some(TxnAppend::Marker(epoch_policy)),
         &marker.to_batch(NOW.0 - 1),
         append,
     )
@@ -94,17 +105,20 @@ fn mark(
 fn only_the_first_batch_of_a_transaction_in_its_epoch_is_verified() {
     let mut log = log();
     assert!(matches!(
-        ask(&mut log, 3, 0, Epochs::Bumped),
-        Guarded::Unverified(_)
+        start_verification(&mut log, 3, 0, EpochPolicy::Bumped),
+        VerificationStatus::Required(_)
     ));
-    begin(&mut log, 3, Epochs::Bumped);
-    assert!(matches!(ask(&mut log, 3, 1, Epochs::Bumped), Guarded::Settled(_)));
+    begin_txn(&mut log, 3, EpochPolicy::Bumped);
     assert!(matches!(
-        ask(&mut log, 4, 0, Epochs::Bumped),
-        Guarded::Unverified(_)
+        start_verification(&mut log, 3, 1, EpochPolicy::Bumped),
+        VerificationStatus::NotRequired(_)
+    ));
+    assert!(matches!(
+        start_verification(&mut log, 4, 0, EpochPolicy::Bumped),
+        VerificationStatus::Required(_)
     ));
 
-    let stale = guard(&mut log, 2, 0, Epochs::Bumped);
+    let stale = guard(&mut log, 2, 0, EpochPolicy::Bumped);
     assert!(matches!(
         refusal(write(&mut log, 2, 0, stale)),
         AppendRefusal::StaleProducerEpoch { .. }
@@ -114,26 +128,26 @@ fn only_the_first_batch_of_a_transaction_in_its_epoch_is_verified() {
 #[test]
 fn a_marker_between_verification_and_append_keeps_the_batch_out() {
     let mut log = log();
-    let late = guard(&mut log, 0, 0, Epochs::Kept);
-    mark(&mut log, 0, 1, Epochs::Kept).unwrap();
+    let late = guard(&mut log, 0, 0, EpochPolicy::Kept);
+    write_marker(&mut log, 0, 1, EpochPolicy::Kept).unwrap();
     assert!(matches!(
         refusal(write(&mut log, 0, 0, late)),
-        AppendRefusal::TransactionOver { .. }
+        AppendRefusal::TransactionEnded { .. }
     ));
 
     // Nor does the next transaction's guard let it in.
-    let next = guard(&mut log, 0, 0, Epochs::Kept);
+    let next = guard(&mut log, 0, 0, EpochPolicy::Kept);
     assert!(matches!(
         refusal(write(&mut log, 0, 0, late)),
-        AppendRefusal::TransactionOver { .. }
+        AppendRefusal::TransactionEnded { .. }
     ));
     write(&mut log, 0, 0, next).unwrap();
 
-    let while_open = guard(&mut log, 0, 1, Epochs::Kept);
-    mark(&mut log, 0, 1, Epochs::Kept).unwrap();
+    let while_open = guard(&mut log, 0, 1, EpochPolicy::Kept);
+    write_marker(&mut log, 0, 1, EpochPolicy::Kept).unwrap();
     assert!(matches!(
         refusal(write(&mut log, 0, 1, while_open)),
-        AppendRefusal::TransactionOver { .. }
+        AppendRefusal::TransactionEnded { .. }
     ));
     assert_eq!(
         write(&mut log, 0, 0, next).unwrap().outcome,
@@ -145,39 +159,39 @@ fn a_marker_between_verification_and_append_keeps_the_batch_out() {
 #[test]
 fn the_marker_of_the_transaction_before_leaves_the_guard_of_the_next() {
     let mut log = log();
-    begin(&mut log, 0, Epochs::Bumped);
-    let next = guard(&mut log, 1, 0, Epochs::Bumped);
-    mark(&mut log, 1, 1, Epochs::Bumped).unwrap();
+    begin_txn(&mut log, 0, EpochPolicy::Bumped);
+    let next = guard(&mut log, 1, 0, EpochPolicy::Bumped);
+    write_marker(&mut log, 1, 1, EpochPolicy::Bumped).unwrap();
     write(&mut log, 1, 0, next).unwrap();
 }
 
 #[test]
 fn a_guard_of_another_leadership_begins_nothing() {
     let mut log = log();
-    let given = guard(&mut log, 0, 0, Epochs::Kept);
+    let actual = guard(&mut log, 0, 0, EpochPolicy::Kept);
     assert_eq!(
-        refusal(write_under(&mut log, 1, 0, 0, given)),
-        AppendRefusal::GuardOutdated
+        refusal(write_in_epoch(&mut log, 1, 0, 0, actual)),
+        AppendRefusal::StaleGuard
     );
     assert_eq!(
-        refusal(write(&mut log, 0, 0, Guard::NONE)),
-        AppendRefusal::GuardOutdated
+        refusal(write(&mut log, 0, 0, VerificationGuard::NONE)),
+        AppendRefusal::StaleGuard
     );
 }
 
 #[test]
 fn a_batch_does_not_overtake_one_whose_verification_failed() {
-    for (epochs, first) in [(Epochs::Kept, 5), (Epochs::Bumped, 0)] {
+    for (epoch_policy, first) in [(EpochPolicy::Kept, 5), (EpochPolicy::Bumped, 0)] {
         let mut log = log();
-        if epochs == Epochs::Kept {
-            guard(&mut log, 0, first, epochs);
+        if epoch_policy == EpochPolicy::Kept {
+            guard(&mut log, 0, first, epoch_policy);
         }
-        let second = guard(&mut log, 0, first + 1, epochs);
+        let second = guard(&mut log, 0, first + 1, epoch_policy);
         assert!(matches!(
             refusal(write(&mut log, 0, first + 1, second)),
             AppendRefusal::OutOfOrderSequence { .. }
         ));
-        let again = guard(&mut log, 0, first, epochs);
+        let again = guard(&mut log, 0, first, epoch_policy);
         write(&mut log, 0, first, again).unwrap();
         write(&mut log, 0, first + 1, second).unwrap();
     }
@@ -186,41 +200,41 @@ fn a_batch_does_not_overtake_one_whose_verification_failed() {
 #[test]
 fn a_late_copy_of_an_old_batch_does_not_stand_in_the_way_of_the_next_transaction() {
     let mut log = log();
-    begin(&mut log, 0, Epochs::Kept);
-    mark(&mut log, 0, 1, Epochs::Kept).unwrap();
-    guard(&mut log, 0, 0, Epochs::Kept);
-    let next = guard(&mut log, 0, 1, Epochs::Kept);
+    begin_txn(&mut log, 0, EpochPolicy::Kept);
+    write_marker(&mut log, 0, 1, EpochPolicy::Kept).unwrap();
+    guard(&mut log, 0, 0, EpochPolicy::Kept);
+    let next = guard(&mut log, 0, 1, EpochPolicy::Kept);
     write(&mut log, 0, 1, next).unwrap();
 }
 
 #[test]
 fn a_marker_of_version_two_ends_only_the_epoch_before_its_own() {
     let mut log = log();
-    begin(&mut log, 4, Epochs::Bumped);
+    begin_txn(&mut log, 4, EpochPolicy::Bumped);
     for epoch in [3, 4] {
         assert!(matches!(
-            refusal(mark(&mut log, epoch, 1, Epochs::Bumped)),
+            refusal(write_marker(&mut log, epoch, 1, EpochPolicy::Bumped)),
             AppendRefusal::StaleProducerEpoch { .. }
         ));
     }
-    mark(&mut log, 5, 1, Epochs::Bumped).unwrap();
-    mark(&mut log, 5, 2, Epochs::Bumped).unwrap();
+    write_marker(&mut log, 5, 1, EpochPolicy::Bumped).unwrap();
+    write_marker(&mut log, 5, 2, EpochPolicy::Bumped).unwrap();
     assert!(matches!(
-        refusal(mark(&mut log, 5, 1, Epochs::Bumped)),
-        AppendRefusal::StaleCoordinator { .. }
+        refusal(write_marker(&mut log, 5, 1, EpochPolicy::Bumped)),
+        AppendRefusal::StaleCoordinatorEpoch { .. }
     ));
 
-    begin(&mut log, i16::MAX, Epochs::Bumped);
-    mark(&mut log, i16::MAX, 2, Epochs::Bumped).unwrap();
+    begin_txn(&mut log, i16::MAX, EpochPolicy::Bumped);
+    write_marker(&mut log, i16::MAX, 2, EpochPolicy::Bumped).unwrap();
 }
 
 #[test]
 fn no_limit_of_a_topic_keeps_a_marker_out() {
-    let (_, mut log) = fresh(LogConfig {
+    let (_, mut log) = new_log(LogConfig {
         max_message_bytes: 70,
         timestamp_before_max_ms: 0,
         ..LogConfig::default()
     });
-    begin(&mut log, 0, Epochs::Kept);
-    mark(&mut log, 0, 1, Epochs::Kept).unwrap();
+    begin_txn(&mut log, 0, EpochPolicy::Kept);
+    write_marker(&mut log, 0, 1, EpochPolicy::Kept).unwrap();
 }

@@ -30,9 +30,9 @@ fn config() -> LogConfig {
 
 /// A cleanly closed log of three segments, each with aborted transactions, from which some files were deleted.
 fn damaged_log(suffixes: &[&str]) -> SimDisk {
-    let (disk, mut log) = fresh(config());
+    let (disk, mut log) = new_log(config());
     for id in 0..TRANSACTIONS {
-        append(&mut log, &data(id, 0));
+        append(&mut log, &txn_batch(id, 0));
         append_marker(&mut log, &marker(id, 0));
     }
     let _synced = log.close().unwrap().unwrap().run().unwrap();
@@ -48,14 +48,14 @@ fn damaged_log(suffixes: &[&str]) -> SimDisk {
 }
 
 fn try_open(disk: &SimDisk) -> bool {
-    Log::open(&host_on(disk.clone()), &dir(), config(), clean(), NOW).is_ok()
+    Log::open(&host_on(disk.clone()), &dir(), config(), clean_options(), NOW).is_ok()
 }
 
 /// Opens the log as a start does that follows an unclean shutdown, or one that could not open it.
-fn assert_indexes_are_complete(disk: &SimDisk, opening: partition_log::Opening, case: &str) {
-    let (log, _) = reopen(disk, config(), opening);
+fn assert_indexes_are_complete(disk: &SimDisk, options: partition_log::OpenOptions, case: &str) {
+    let (log, _) = reopen(disk, config(), options);
     let aborted = log.view().aborted_transactions(Offset::ZERO, log.log_end());
-    let first = |aborted: AbortedTransaction| aborted.first.0;
+    let first = |aborted: AbortedTransaction| aborted.first_offset.0;
     let expected: Vec<i64> = (0..TRANSACTIONS).map(|id| 2 * id).collect();
     assert_eq!(
         aborted.unwrap().into_iter().map(first).collect::<Vec<_>>(),
@@ -81,7 +81,7 @@ fn a_rebuild_that_runs_out_of_disk_space_is_repeated() {
             disk.set_capacity(None);
 
             let case = format!("without {damage:?}, {free_bytes:?} bytes free");
-            assert_indexes_are_complete(&disk, clean(), &case);
+            assert_indexes_are_complete(&disk, clean_options(), &case);
         }
     }
 }
@@ -100,7 +100,7 @@ fn a_rebuild_that_is_killed_or_loses_power_at_any_step_is_repeated() {
                 }
 
                 let case = format!("without {damage:?}, after {steps} steps, power loss {power_loss:?}");
-                assert_indexes_are_complete(&disk, recovering(2 * TRANSACTIONS), &case);
+                assert_indexes_are_complete(&disk, unclean_options(2 * TRANSACTIONS), &case);
                 if has_finished {
                     break;
                 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use host::{Disk, OpenMode, SimDisk};
 use ids::Offset;
-use partition_log::{CleanupPolicy, Log, LogConfig, OpenReport, Opening};
+use partition_log::{CleanupPolicy, Log, LogConfig, OpenOptions, OpenReport};
 use support::*;
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
@@ -23,13 +23,13 @@ fn small_segments() -> LogConfig {
 }
 
 /// A closed log of 30 batches of 3 records, its bytes, and where its segments begin.
-fn closed() -> (SimDisk, Bytes, Vec<i64>) {
-    let (disk, mut log) = fresh(small_segments());
+fn closed_log() -> (SimDisk, Bytes, Vec<i64>) {
+    let (disk, mut log) = new_log(small_segments());
     for _ in 0..30 {
-        append(&mut log, &sized(3, 30));
+        append(&mut log, &sized_batch(3, 30));
     }
     let synced = log.close().unwrap().unwrap().run().unwrap();
-    log.synced(synced);
+    log.finish_sync(synced);
     let bytes = read_all(&log.view(), Offset::ZERO);
     let bases = files(&disk, ".log")
         .iter()
@@ -61,7 +61,7 @@ fn exists(disk: &SimDisk, name: &str) -> bool {
 }
 
 /// Gives all files of a segment another ending.
-fn end_in(disk: &SimDisk, base: i64, ending: &str) {
+fn add_suffix(disk: &SimDisk, base: i64, ending: &str) {
     for suffix in SUFFIXES {
         let name = name(base, suffix);
         if exists(disk, &name) {
@@ -81,15 +81,15 @@ fn leftovers(disk: &SimDisk) -> Vec<String> {
 }
 
 /// Opens it after each kind of end, and expects these bytes.
-fn expect(disk: &SimDisk, whole: &Bytes, what: &str) -> (Log, OpenReport) {
+fn assert_recovers(disk: &SimDisk, expected: &Bytes, label: &str) -> (Log, OpenReport) {
     let mut last = None;
-    for opening in [recovering(0), recovering(40), clean()] {
-        let (log, report) = reopen(disk, small_segments(), opening);
+    for options in [unclean_options(0), unclean_options(40), clean_options()] {
+        let (log, report) = reopen(disk, small_segments(), options);
         assert!(
-            read_all(&log.view(), Offset::ZERO) == *whole,
-            "{what} {opening:?}: {report:?}"
+            read_all(&log.view(), Offset::ZERO) == *expected,
+            "{label} {options:?}: {report:?}"
         );
-        assert_eq!(leftovers(disk), Vec::<String>::new(), "{what}");
+        assert_eq!(leftovers(disk), Vec::<String>::new(), "{label}");
         last = Some((log, report));
     }
     last.unwrap()
@@ -97,11 +97,11 @@ fn expect(disk: &SimDisk, whole: &Bytes, what: &str) -> (Log, OpenReport) {
 
 #[test]
 fn a_segment_whose_old_files_are_gone_already_is_what_replaced_it() {
-    let (disk, whole, bases) = closed();
-    for (place, base) in bases.iter().enumerate() {
-        end_in(&disk, *base, ".swap");
+    let (disk, expected, bases) = closed_log();
+    for (index, base) in bases.iter().enumerate() {
+        add_suffix(&disk, *base, ".swap");
         write(&disk, &name(*base, ".log.deleted"), b"old");
-        expect(&disk, &whole, &format!("segment {place}"));
+        assert_recovers(&disk, &expected, &format!("segment {index}"));
     }
 }
 
@@ -109,14 +109,14 @@ fn a_segment_whose_old_files_are_gone_already_is_what_replaced_it() {
 #[test]
 fn a_replacement_may_stop_at_each_of_its_files() {
     for names in 1..8_u8 {
-        let (disk, whole, bases) = closed();
+        let (disk, expected, bases) = closed_log();
         for (bit, suffix) in [".log", ".index", ".timeindex"].iter().enumerate() {
             if names & (1 << bit) != 0 {
                 let name = name(bases[1], suffix);
                 rename(&disk, &name, &format!("{name}.swap"));
             }
         }
-        expect(&disk, &whole, &format!("{names:03b}"));
+        assert_recovers(&disk, &expected, &format!("{names:03b}"));
     }
 }
 
@@ -124,17 +124,17 @@ fn a_replacement_may_stop_at_each_of_its_files() {
 #[test]
 fn several_segments_that_became_one_are_replaced_by_it() {
     for left in 0..=2_usize {
-        let (disk, whole, bases) = closed();
+        let (disk, expected, bases) = closed_log();
         let old = &bases[1..3];
         let both: Vec<u8> = old
             .iter()
             .flat_map(|base| read(&disk, &name(*base, ".log")))
             .collect();
         write(&disk, &name(old[0], ".log.swap"), &both);
-        for gone in &old[..2 - left] {
-            end_in(&disk, *gone, ".deleted");
+        for deleted in &old[..2 - left] {
+            add_suffix(&disk, *deleted, ".deleted");
         }
-        expect(&disk, &whole, &format!("{left} left"));
+        assert_recovers(&disk, &expected, &format!("{left} left"));
         assert!(exists(&disk, &name(old[0], ".log")) && !exists(&disk, &name(old[1], ".log")));
     }
 }
@@ -142,13 +142,13 @@ fn several_segments_that_became_one_are_replaced_by_it() {
 /// One segment became two, the higher one first. As long as one file is still being written, nothing was replaced.
 #[test]
 fn a_segment_that_is_split_stays_until_both_parts_are_whole() {
-    let (template, whole, bases) = closed();
+    let (template, expected, bases) = closed_log();
     let old = read(&template, &name(bases[1], ".log"));
     // All batches have three records and one size.
     let count = (bases[2] - bases[1]) / 3;
     let middle = bases[1] + 3;
     let (low, high) = old.split_at(old.len() / usize::try_from(count).unwrap());
-    for (stop, endings) in [
+    for (stop, suffixes) in [
         (".cleaned", ".cleaned"),
         (".cleaned", ".swap"),
         (".swap", ".swap"),
@@ -157,13 +157,13 @@ fn a_segment_that_is_split_stays_until_both_parts_are_whole() {
     .iter()
     .enumerate()
     {
-        let (disk, _, _) = closed();
-        if endings.0.is_empty() {
-            end_in(&disk, bases[1], ".deleted");
+        let (disk, _, _) = closed_log();
+        if suffixes.0.is_empty() {
+            add_suffix(&disk, bases[1], ".deleted");
         }
-        write(&disk, &format!("{}{}", name(bases[1], ".log"), endings.0), low);
-        write(&disk, &format!("{}{}", name(middle, ".log"), endings.1), high);
-        expect(&disk, &whole, &format!("stop {stop}"));
+        write(&disk, &format!("{}{}", name(bases[1], ".log"), suffixes.0), low);
+        write(&disk, &format!("{}{}", name(middle, ".log"), suffixes.1), high);
+        assert_recovers(&disk, &expected, &format!("stop {stop}"));
         assert_eq!(exists(&disk, &name(middle, ".log")), 2 <= stop, "stop {stop}");
     }
 }
@@ -171,15 +171,15 @@ fn a_segment_that_is_split_stays_until_both_parts_are_whole() {
 /// What cannot be read to its end replaces nothing that is still there.
 #[test]
 fn a_replacement_that_is_not_whole_costs_no_record() {
-    let (disk, whole, bases) = closed();
+    let (disk, expected, bases) = closed_log();
     let old = read(&disk, &name(bases[1], ".log"));
     for bytes in [&b""[..], b"junk", &old[..old.len() - 1]] {
         write(&disk, &name(bases[1], ".log.swap"), bytes);
         write(&disk, &name(bases[1], ".index.swap"), b"12345678");
-        let (log, report) = reopen(&disk, small_segments(), recovering(0));
-        assert!(read_all(&log.view(), Offset::ZERO) == whole);
-        assert_eq!(report.set_aside.len(), 2);
-        for stray in report.set_aside {
+        let (log, report) = reopen(&disk, small_segments(), unclean_options(0));
+        assert!(read_all(&log.view(), Offset::ZERO) == expected);
+        assert_eq!(report.stray_files.len(), 2);
+        for stray in report.stray_files {
             disk.remove_file(&stray).unwrap();
         }
     }
@@ -189,7 +189,7 @@ fn a_replacement_that_is_not_whole_costs_no_record() {
 #[test]
 fn finishing_a_replacement_may_be_interrupted_itself() {
     for seed in 0..60 {
-        let (disk, whole, bases) = closed();
+        let (disk, expected, bases) = closed_log();
         let old = &bases[1..4];
         let all: Vec<u8> = old
             .iter()
@@ -205,9 +205,9 @@ fn finishing_a_replacement_may_be_interrupted_itself() {
                 .unwrap();
         }
         disk.sync_dir(&dir()).unwrap();
-        drop(reopen(&disk, small_segments(), recovering(90)));
+        drop(reopen(&disk, small_segments(), unclean_options(90)));
         disk.crash(seed);
-        expect(&disk, &whole, &format!("seed {seed}"));
+        assert_recovers(&disk, &expected, &format!("seed {seed}"));
     }
 }
 
@@ -219,18 +219,18 @@ fn a_gap_between_segments_cuts_nothing() {
             cleanup,
             ..small_segments()
         };
-        for opening in [recovering(0), recovering(40), clean()] {
-            let (disk, _, bases) = closed();
-            end_in(&disk, bases[2], ".deleted");
-            let (mut log, report) = reopen(&disk, config.clone(), opening);
+        for options in [unclean_options(0), unclean_options(40), clean_options()] {
+            let (disk, _, bases) = closed_log();
+            add_suffix(&disk, bases[2], ".deleted");
+            let (mut log, report) = reopen(&disk, config.clone(), options);
 
-            assert_eq!(report.tail_cut, None);
+            assert_eq!(report.truncated_tail, None);
             assert_eq!(log.log_end(), Offset(90));
-            let found: BTreeSet<i64> = spans(&log.view()).iter().map(|span| span.0).collect();
+            let found: BTreeSet<i64> = offset_ranges(&log.view()).iter().map(|span| span.0).collect();
             let expected = (0..90).step_by(3).filter(|at| !(bases[2]..bases[3]).contains(at));
             assert_eq!(found, expected.collect());
             assert_eq!(
-                log.append_as_leader(None, &values(1), by_leader(9)).is_ok(),
+                log.append_as_leader(None, &values(1), leader_params(9)).is_ok(),
                 cleanup == CleanupPolicy::Delete
             );
         }
@@ -243,9 +243,9 @@ fn a_gap_between_segments_cuts_nothing() {
 fn a_segment_behind_one_that_lost_its_end_is_cut_off() {
     let mut cut = 0;
     for seed in 0..100 {
-        let (disk, mut log) = fresh(small_segments());
+        let (disk, mut log) = new_log(small_segments());
         for batch in 0..30 {
-            append(&mut log, &sized(3, 30));
+            append(&mut log, &sized_batch(3, 30));
             if batch == 9 {
                 sync(&mut log);
             }
@@ -258,12 +258,12 @@ fn a_segment_behind_one_that_lost_its_end_is_cut_off() {
             cleanup: CleanupPolicy::Compact,
             ..small_segments()
         };
-        let (log, report) = reopen(&disk, config, recovering(point));
+        let (log, report) = reopen(&disk, config, unclean_options(point));
 
-        let found = spans(&log.view());
+        let found = offset_ranges(&log.view());
         assert!(point <= log.log_end().0 && (0..).step_by(3).zip(&found).all(|(at, span)| span.0 == at));
-        let why = report.tail_cut.map(|cut| cut.why).unwrap_or_default();
-        cut += i32::from(why.contains("was expected"));
+        let reason = report.truncated_tail.map(|cut| cut.reason).unwrap_or_default();
+        cut += i32::from(reason.contains("was expected"));
     }
     assert!(10 < cut, "only {cut} of them had a gap");
 }
@@ -272,10 +272,10 @@ fn a_segment_behind_one_that_lost_its_end_is_cut_off() {
 /// into half of what an index has room for.
 #[test]
 fn offsets_may_jump_within_a_segment() {
-    for opening in [recovering(0), recovering(60), clean()] {
-        let (disk, mut log) = fresh(small_segments());
+    for options in [unclean_options(0), unclean_options(60), clean_options()] {
+        let (disk, mut log) = new_log(small_segments());
         let synced = log.close().unwrap().unwrap().run().unwrap();
-        log.synced(synced);
+        log.finish_sync(synced);
         drop(log);
         let offsets = [0, 50, 51, 3_000_000_000, 3_000_000_007];
         let batches = offsets.map(|at| {
@@ -284,12 +284,12 @@ fn offsets_may_jump_within_a_segment() {
             builder.build()
         });
         write(&disk, &name(0, ".log"), &batches.concat());
-        let (mut log, report) = reopen(&disk, small_segments(), opening);
+        let (mut log, report) = reopen(&disk, small_segments(), options);
 
-        assert_eq!(report.tail_cut, None);
-        assert_eq!(spans(&log.view()).len(), offsets.len(), "{opening:?}");
-        assert_eq!(append(&mut log, &values(1)).first, Offset(3_000_000_008));
-        assert_eq!(spans(&log.view())[3].0, 3_000_000_000);
+        assert_eq!(report.truncated_tail, None);
+        assert_eq!(offset_ranges(&log.view()).len(), offsets.len(), "{options:?}");
+        assert_eq!(append(&mut log, &values(1)).first_offset, Offset(3_000_000_008));
+        assert_eq!(offset_ranges(&log.view())[3].0, 3_000_000_000);
     }
 }
 
@@ -297,17 +297,17 @@ fn offsets_may_jump_within_a_segment() {
 /// given before.
 #[test]
 fn an_empty_segment_behind_a_gap_keeps_the_log_end() {
-    for opening in [recovering(0), recovering(200), clean()] {
-        let (disk, _, _) = closed();
+    for options in [unclean_options(0), unclean_options(200), clean_options()] {
+        let (disk, _, _) = closed_log();
         write(&disk, &name(200, ".log"), b"");
         write(&disk, &name(200, ".index"), &[0; 80]);
         write(&disk, &name(200, ".timeindex"), &[0; 120]);
         for _ in 0..2 {
-            let (mut log, _) = reopen(&disk, small_segments(), Opening { ..opening });
-            assert_eq!(log.log_end(), Offset(200), "{opening:?}");
+            let (mut log, _) = reopen(&disk, small_segments(), OpenOptions { ..options });
+            assert_eq!(log.log_end(), Offset(200), "{options:?}");
             if let Some(job) = log.close().unwrap() {
                 let synced = job.run().unwrap();
-                log.synced(synced);
+                log.finish_sync(synced);
             }
         }
     }

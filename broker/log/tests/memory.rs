@@ -12,15 +12,15 @@ use wire::codec::Codec;
 
 const MIB: usize = 1 << 20;
 /// A batch that may be stored has a MiB at most; a block of LZ4 may be of 4 MiB.
-const LITTLE: usize = 8 * MIB;
+const MEMORY_LIMIT_BYTES: usize = 8 * MIB;
 
 /// A large record of zeros between two small ones.
-fn swelling(codec: Codec) -> Batch {
+fn highly_compressed_batch(codec: Codec) -> Batch {
     let mut builder = BatchBuilder::new(codec);
     builder.append(NOW.0, Some(b"a"), Some(b"first"), &[]);
     builder.append(NOW.0 + 1, Some(b"b"), Some(&vec![0; 50 * MIB]), &[]);
     builder.append(NOW.0 + 2, Some(b"c"), Some(b"last"), &[]);
-    parsed(builder)
+    build_parsed(builder)
 }
 
 /// Snappy makes no less than a twentieth.
@@ -34,35 +34,35 @@ fn config() -> LogConfig {
 #[test]
 fn a_batch_that_swells_is_appended_and_searched_in_little_memory() {
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
-        let (_disk, mut log) = fresh(config());
-        let batch = swelling(codec);
+        let (_disk, mut log) = new_log(config());
+        let batch = highly_compressed_batch(codec);
         let (appended, peak) = measure_peak(|| append(&mut log, &batch));
-        assert_eq!(appended.last.0, 2, "{codec}");
-        assert!(peak < LITTLE, "{codec}: {peak} bytes to append it");
+        assert_eq!(appended.last_offset.0, 2, "{codec}");
+        assert!(peak < MEMORY_LIMIT_BYTES, "{codec}: {peak} bytes to append it");
 
         let view = log.view();
         let (found, peak) = measure_peak(|| view.offset_for_timestamp(NOW.0 + 2, log.log_end()).unwrap());
         assert_eq!(found.unwrap().offset.0, 2, "{codec}");
-        assert!(peak < LITTLE, "{codec}: {peak} bytes to search it");
+        assert!(peak < MEMORY_LIMIT_BYTES, "{codec}: {peak} bytes to search it");
     }
 }
 
 #[test]
 fn a_batch_that_swells_is_compressed_anew_in_little_memory() {
-    let batch = swelling(Codec::Zstd);
+    let batch = highly_compressed_batch(Codec::Zstd);
     for compression in [
         StoredCompression::Gzip(-1),
         StoredCompression::Snappy,
         StoredCompression::Lz4(9),
     ] {
-        let (_disk, mut log) = fresh(LogConfig {
+        let (_disk, mut log) = new_log(LogConfig {
             compression,
             ..config()
         });
         let (appended, peak) = measure_peak(|| append(&mut log, &batch));
-        assert_eq!(appended.last.0, 2, "{compression:?}");
+        assert_eq!(appended.last_offset.0, 2, "{compression:?}");
         // What was compressed so far grows by doubling, and the disk of the test is memory too.
-        assert!(peak < 2 * LITTLE, "{compression:?}: {peak} bytes");
+        assert!(peak < 2 * MEMORY_LIMIT_BYTES, "{compression:?}: {peak} bytes");
     }
 }
 
@@ -72,9 +72,9 @@ fn what_is_too_large_without_its_compression_is_refused_with_its_size() {
         compression: StoredCompression::Uncompressed,
         ..config()
     };
-    let (_disk, mut log) = fresh(config);
-    let batch = swelling(Codec::Gzip);
-    let (refused, peak) = measure_peak(|| log.append_as_leader(None, &batch, by_leader(0)));
+    let (_disk, mut log) = new_log(config);
+    let batch = highly_compressed_batch(Codec::Gzip);
+    let (refused, peak) = measure_peak(|| log.append_as_leader(None, &batch, leader_params(0)));
     let AppendRefusal::BatchTooLarge { size_bytes, .. } = refusal(refused) else {
         panic!("another refusal");
     };
@@ -82,5 +82,5 @@ fn what_is_too_large_without_its_compression_is_refused_with_its_size() {
         (50 * MIB..51 * MIB).contains(&(size_bytes as usize)),
         "{size_bytes}"
     );
-    assert!(peak < 2 * LITTLE, "{peak} bytes");
+    assert!(peak < 2 * MEMORY_LIMIT_BYTES, "{peak} bytes");
 }

@@ -4,16 +4,21 @@
 mod support;
 
 use partition_log::mutants;
-use support::sequences::{Sent, each_batch_is_stored_once};
+use support::sequences::{SendStep, each_batch_is_stored_once};
 
 #[test]
 fn a_duplicate_that_is_appended_again_is_caught() {
-    let script = [Sent::Next(1), Sent::Next(2), Sent::Again(1), Sent::Next(1)];
+    let script = [
+        SendStep::Next(1),
+        SendStep::Next(2),
+        SendStep::Retry(1),
+        SendStep::Next(1),
+    ];
     each_batch_is_stored_once(&script).unwrap();
 
     assert!(mutants::select("duplicate_sequence_accepted"));
-    let law = each_batch_is_stored_once(&script).unwrap_err();
-    assert!(law.contains("is stored once"), "{law}");
+    let property = each_batch_is_stored_once(&script).unwrap_err();
+    assert!(property.contains("is stored once"), "{property}");
 }
 
 #[test]

@@ -12,12 +12,12 @@ use support::*;
 use wire::batch::Batches;
 
 /// The first value of a batch is its base offset, so that a reader can tell whether it got what was written there.
-fn numbered(offset: i64) -> wire::batch::Batch {
+fn numbered_batch(offset: i64) -> wire::batch::Batch {
     let mut builder = wire::batch::BatchBuilder::new(wire::codec::Codec::None);
     for n in 0..3 {
         builder.append(NOW.0 + offset + n, None, Some(&(offset + n).to_be_bytes()), &[]);
     }
-    parsed(builder)
+    build_parsed(builder)
 }
 
 fn check_numbers(bytes: Vec<u8>) -> u64 {
@@ -37,7 +37,7 @@ fn check_numbers(bytes: Vec<u8>) -> u64 {
 }
 
 /// Reads at a place that `step` chooses, and looks a time up there; how many records came.
-fn read_somewhere(view: &ReadView, step: i64) -> u64 {
+fn read_at_step(view: &ReadView, step: i64) -> u64 {
     let bounds = view.bounds();
     let width = bounds.high_watermark.0 - bounds.log_start.0;
     let from = Offset(bounds.log_start.0 + step * 7 % width.max(1));
@@ -45,7 +45,7 @@ fn read_somewhere(view: &ReadView, step: i64) -> u64 {
         .offset_for_timestamp(NOW.0 + from.0, bounds.high_watermark)
         .unwrap();
     assert!(time.is_none_or(|found| found.timestamp == NOW.0 + found.offset.0));
-    match view.read(from, bounds.high_watermark, 2_000, FirstBatch::Whole) {
+    match view.read(from, bounds.high_watermark, 2_000, FirstBatch::Always) {
         Ok(None) | Err(ReadError::OffsetOutOfRange { .. }) => 0,
         Ok(Some(slice)) => check_numbers(slice.read().unwrap()),
         Err(e) => panic!("{e}"),
@@ -53,8 +53,8 @@ fn read_somewhere(view: &ReadView, step: i64) -> u64 {
 }
 
 /// One append, and now and then a cut of what is not committed, a deletion, a release or a commit.
-fn move_on(log: &mut Log, round: i64) {
-    log.append_as_leader(None, &numbered(log.log_end().0), by_leader(0))
+fn mutate_log(log: &mut Log, round: i64) {
+    log.append_as_leader(None, &numbered_batch(log.log_end().0), leader_params(0))
         .unwrap();
     match round % 50 {
         10 => drop(log.truncate_to(log.bounds().high_watermark).unwrap()),
@@ -63,7 +63,7 @@ fn move_on(log: &mut Log, round: i64) {
                 .delete_old_segments(NOW)
                 .unwrap()
                 .into_iter()
-                .flat_map(|gone| gone.paths)
+                .flat_map(|deleted| deleted.paths)
             {
                 OsDisk.remove_file(&path).unwrap();
             }
@@ -92,7 +92,7 @@ fn readers_see_only_whole_batches_at_their_offsets_while_everything_moves() {
         NOW,
     )
     .unwrap();
-    append(&mut log, &numbered(0));
+    append(&mut log, &numbered_batch(0));
     let view = log.view();
     let done = AtomicBool::new(false);
     let records = AtomicU64::new(0);
@@ -102,13 +102,13 @@ fn readers_see_only_whole_batches_at_their_offsets_while_everything_moves() {
             scope.spawn(move || {
                 let mut step = reader;
                 while !done.load(Ordering::Relaxed) {
-                    records.fetch_add(read_somewhere(&view, step), Ordering::Relaxed);
+                    records.fetch_add(read_at_step(&view, step), Ordering::Relaxed);
                     step += 1;
                 }
             });
         }
         for round in 0..4_000 {
-            move_on(&mut log, round);
+            mutate_log(&mut log, round);
         }
         done.store(true, Ordering::Relaxed);
     });
@@ -122,23 +122,30 @@ fn readers_see_only_whole_batches_at_their_offsets_while_everything_moves() {
 fn an_idle_log_holds_no_file_after_opening_or_release() {
     let home = tempfile::tempdir().unwrap();
     let path = home.path().join("orders-0");
-    let held = || {
+    let stored = || {
         let names = std::fs::read_dir("/proc/self/fd").unwrap();
         let targets = names.filter_map(|name| std::fs::read_link(name.ok()?.path()).ok());
         targets.filter(|target| target.starts_with(&path)).count()
     };
     let mut log = Log::create(&host_on(OsDisk), &path, LogConfig::default(), TOPIC, NOW).unwrap();
     for _ in 0..100 {
-        append(&mut log, &sized(3, 100));
+        append(&mut log, &sized_batch(3, 100));
     }
-    assert!(0 < held());
+    assert!(0 < stored());
     log.release_idle().unwrap();
-    assert_eq!(held(), 0);
+    assert_eq!(stored(), 0);
     let job = log.close().unwrap().unwrap();
-    log.synced(job.run().unwrap());
+    log.finish_sync(job.run().unwrap());
     drop((job, log));
-    let (mut log, _) = Log::open(&host_on(OsDisk), &path, LogConfig::default(), clean(), NOW).unwrap();
-    assert_eq!(held(), 0);
+    let (mut log, _) = Log::open(
+        &host_on(OsDisk),
+        &path,
+        LogConfig::default(),
+        clean_options(),
+        NOW,
+    )
+    .unwrap();
+    assert_eq!(stored(), 0);
     assert!(
         log.close().unwrap().is_none(),
         "nothing happened, so nothing has to be synced"
@@ -147,7 +154,7 @@ fn an_idle_log_holds_no_file_after_opening_or_release() {
 
 #[test]
 fn a_failed_sync_is_an_error_and_moves_nothing() {
-    let (disk, mut log) = fresh(LogConfig::default());
+    let (disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(3));
     disk.fail_next_sync(SyncFault::Fails);
     let job = log.sync_job().unwrap().unwrap();
@@ -157,7 +164,7 @@ fn a_failed_sync_is_an_error_and_moves_nothing() {
 
 #[test]
 fn a_sync_of_records_alone_syncs_one_file() {
-    let (disk, mut log) = fresh(LogConfig::default());
+    let (disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(3));
     sync(&mut log);
     let (_, before) = disk.writes_and_syncs();
@@ -169,7 +176,7 @@ fn a_sync_of_records_alone_syncs_one_file() {
 
 #[test]
 fn a_job_survives_the_deletion_of_its_partition() {
-    let (disk, mut log) = fresh(LogConfig::default());
+    let (disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(3));
     let job = log.sync_job().unwrap().unwrap();
     disk.rename(&dir(), std::path::Path::new("/logs/orders-0.x-delete"))

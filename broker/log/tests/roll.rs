@@ -4,7 +4,7 @@ mod support;
 
 use host::{Disk, WallMs};
 use ids::{LeaderEpoch, Offset};
-use partition_log::{LeaderAppend, LogConfig, SyncNeed};
+use partition_log::{LeaderAppendParams, LogConfig, SyncAction};
 use support::*;
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
@@ -19,12 +19,12 @@ fn bases(disk: &host::SimDisk) -> Vec<i64> {
 #[test]
 fn l11_a_segment_ends_before_it_would_be_too_large() {
     let size = values(1).bytes.len() as u32;
-    let (disk, mut log) = fresh(LogConfig {
+    let (disk, mut log) = new_log(LogConfig {
         segment_bytes: size * 3,
         ..LogConfig::default()
     });
     let rolled: Vec<_> = (0..7)
-        .map(|_| append(&mut log, &values(1)).sync == SyncNeed::Background)
+        .map(|_| append(&mut log, &values(1)).sync == SyncAction::Background)
         .collect();
 
     assert_eq!(rolled, [false, false, false, true, false, false, true]);
@@ -33,38 +33,38 @@ fn l11_a_segment_ends_before_it_would_be_too_large() {
         files(&disk, ".snapshot"),
         ["00000000000000000003.snapshot", "00000000000000000006.snapshot"]
     );
-    assert_eq!(spans(&log.view()).len(), 7);
+    assert_eq!(offset_ranges(&log.view()).len(), 7);
 }
 
 #[test]
 fn l12_age_goes_by_the_time_of_the_records() {
-    let (disk, mut log) = fresh(LogConfig {
+    let (disk, mut log) = new_log(LogConfig {
         segment_ms: 1_000,
         ..LogConfig::default()
     });
-    append(&mut log, &at_time(NOW.0));
-    append(&mut log, &at_time(NOW.0 + 1_000));
+    append(&mut log, &batch_at(NOW.0));
+    append(&mut log, &batch_at(NOW.0 + 1_000));
     assert_eq!(bases(&disk), [0]);
-    append(&mut log, &at_time(NOW.0 + 1_001));
+    append(&mut log, &batch_at(NOW.0 + 1_001));
     assert_eq!(bases(&disk), [0, 2]);
-    append(&mut log, &at_time(NOW.0));
+    append(&mut log, &batch_at(NOW.0));
     assert_eq!(bases(&disk), [0, 2]);
 }
 
 #[test]
 fn l12_without_times_age_goes_by_the_clock() {
-    let (disk, mut log) = fresh(LogConfig {
+    let (disk, mut log) = new_log(LogConfig {
         segment_ms: 1_000,
         ..LogConfig::default()
     });
-    append(&mut log, &at_time(-1));
-    let at = |ms| LeaderAppend {
+    append(&mut log, &batch_at(-1));
+    let at = |ms| LeaderAppendParams {
         now: WallMs(NOW.0 + ms),
-        ..by_leader(0)
+        ..leader_params(0)
     };
-    log.append_as_leader(None, &at_time(-1), at(1_000)).unwrap();
+    log.append_as_leader(None, &batch_at(-1), at(1_000)).unwrap();
     assert_eq!(bases(&disk), [0]);
-    log.append_as_leader(None, &at_time(-1), at(1_001)).unwrap();
+    log.append_as_leader(None, &batch_at(-1), at(1_001)).unwrap();
     assert_eq!(bases(&disk), [0, 2]);
 }
 
@@ -74,11 +74,11 @@ fn l12_age_survives_a_restart() {
         segment_ms: 1_000,
         ..LogConfig::default()
     };
-    let (disk, mut log) = fresh(config.clone());
-    append(&mut log, &at_time(NOW.0));
+    let (disk, mut log) = new_log(config.clone());
+    append(&mut log, &batch_at(NOW.0));
     drop(log);
-    let (mut log, _) = reopen(&disk, config, recovering(0));
-    append(&mut log, &at_time(NOW.0 + 1_001));
+    let (mut log, _) = reopen(&disk, config, unclean_options(0));
+    append(&mut log, &batch_at(NOW.0 + 1_001));
     assert_eq!(bases(&disk), [0, 1]);
 }
 
@@ -89,13 +89,13 @@ fn l12_jitter_shortens_the_age_and_stays_below_its_limit() {
         segment_jitter_ms: 500,
         ..LogConfig::default()
     };
-    let (_disk, mut log) = fresh(config);
-    let mut begun = 0;
+    let (_disk, mut log) = new_log(config);
+    let mut started = 0;
     let mut spans = std::collections::BTreeSet::new();
     for time in (0..20_000).step_by(25) {
-        if append(&mut log, &at_time(NOW.0 + time)).sync == SyncNeed::Background {
-            spans.insert(time - begun);
-            begun = time;
+        if append(&mut log, &batch_at(NOW.0 + time)).sync == SyncAction::Background {
+            spans.insert(time - started);
+            started = time;
         }
     }
     assert!(5 < spans.len(), "{spans:?}");
@@ -111,9 +111,9 @@ fn l13_a_full_index_ends_the_segment() {
         ..LogConfig::default()
     };
     for (direction, second) in [(-1, 8), (1, 5)] {
-        let (disk, mut log) = fresh(config.clone());
+        let (disk, mut log) = new_log(config.clone());
         for n in 0..10 {
-            append(&mut log, &at_time(NOW.0 + n * direction));
+            append(&mut log, &batch_at(NOW.0 + n * direction));
         }
         assert_eq!(bases(&disk), [0, second]);
     }
@@ -121,7 +121,7 @@ fn l13_a_full_index_ends_the_segment() {
 
 #[test]
 fn l14_offsets_of_a_segment_span_31_bits() {
-    let (disk, mut log) = fresh(LogConfig::default());
+    let (disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(1));
     let fetched = |base: i64| {
         let mut builder = BatchBuilder::new(Codec::None).base_offset(base).leader_epoch(0);
@@ -142,15 +142,15 @@ fn l14_offsets_of_a_segment_span_31_bits() {
 
 #[test]
 fn l6_l7_the_index_files_have_kafkas_entries() {
-    let (disk, mut log) = fresh(LogConfig {
+    let (disk, mut log) = new_log(LogConfig {
         index_interval_bytes: 150,
         ..LogConfig::default()
     });
     // Batches of 69 bytes; an entry whenever more than 150 bytes lie behind the last one.
-    let size = at_time(NOW.0).bytes.len() as u32;
+    let size = batch_at(NOW.0).bytes.len() as u32;
     assert_eq!(size, 69);
     for ms in [10, 20, 5, 40, 7, 7, 7, 30] {
-        append(&mut log, &at_time(NOW.0 + ms));
+        append(&mut log, &batch_at(NOW.0 + ms));
     }
     sync(&mut log);
     let read = |suffix: &str| {
@@ -182,12 +182,12 @@ fn l6_l7_the_index_files_have_kafkas_entries() {
 
 #[test]
 fn a_rolled_segment_has_its_largest_time_as_last_entry() {
-    let (disk, mut log) = fresh(LogConfig {
+    let (disk, mut log) = new_log(LogConfig {
         segment_bytes: 200,
         ..LogConfig::default()
     });
     for ms in [10, 30, 20] {
-        append(&mut log, &at_time(NOW.0 + ms));
+        append(&mut log, &batch_at(NOW.0 + ms));
     }
     let bytes = disk
         .read_file(&dir().join("00000000000000000000.timeindex"), 1_000)

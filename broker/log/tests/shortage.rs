@@ -7,10 +7,10 @@ mod support;
 
 use ids::Offset;
 use partition_log::{AppendError, Log, LogConfig};
-use short_disk::ShortDisk;
+use short_disk::FailingDisk;
 use support::*;
 
-fn small() -> LogConfig {
+fn small_segments() -> LogConfig {
     LogConfig {
         segment_bytes: 1_000,
         index_interval_bytes: 100,
@@ -22,9 +22,9 @@ fn small() -> LogConfig {
 fn a_log_is_opened_by_the_next_attempt_whichever_call_is_refused() {
     for synced in [0, 5, 20] {
         for nth in 1.. {
-            let (disk, mut log) = fresh(small());
+            let (disk, mut log) = new_log(small_segments());
             for n in 0..20 {
-                append(&mut log, &sequenced(9, 0, n * 3, 3));
+                append(&mut log, &idempotent_batch(9, 0, n * 3, 3));
                 if n == synced {
                     sync(&mut log);
                 }
@@ -32,22 +32,28 @@ fn a_log_is_opened_by_the_next_attempt_whichever_call_is_refused() {
             let (there, point) = (read_all(&log.view(), Offset::ZERO), log.recovery_point());
             drop(log);
 
-            let short = ShortDisk::new(&disk, nth);
-            let opened = Log::open(&host_on(short.clone()), &dir(), small(), recovering(point.0), NOW);
+            let short = FailingDisk::new(&disk, nth);
+            let opened = Log::open(
+                &host_on(short.clone()),
+                &dir(),
+                small_segments(),
+                unclean_options(point.0),
+                NOW,
+            );
             if let Err(fault) = &opened {
-                assert!(fault.passes(), "call {nth}: {fault}");
+                assert!(fault.is_retriable(), "call {nth}: {fault}");
             }
             drop(opened);
 
-            let (mut log, report) = reopen(&disk, small(), recovering(point.0));
-            assert_eq!(report.tail_cut, None, "call {nth}");
+            let (mut log, report) = reopen(&disk, small_segments(), unclean_options(point.0));
+            assert_eq!(report.truncated_tail, None, "call {nth}");
             assert_eq!(read_all(&log.view(), Offset::ZERO), there, "call {nth}");
             assert!(
-                log.repeats(&sequenced(9, 0, 57, 3)),
+                log.is_duplicate(&idempotent_batch(9, 0, 57, 3)),
                 "call {nth}: its producer is known"
             );
-            append(&mut log, &sequenced(9, 0, 60, 3));
-            if !short.has_refused() {
+            append(&mut log, &idempotent_batch(9, 0, 60, 3));
+            if !short.has_failed() {
                 break;
             }
         }
@@ -59,18 +65,18 @@ fn a_batch_is_appended_and_synced_by_the_next_attempt_whichever_call_is_refused(
     // What is open is synced without the rest, so that logs do not wait for each other's descriptors.
     let mut synced_in_part = 0;
     for nth in 1.. {
-        let (disk, log) = fresh(small());
+        let (disk, log) = new_log(small_segments());
         drop(log);
-        let short = ShortDisk::new(&disk, nth);
+        let short = FailingDisk::new(&disk, nth);
         let host = host_on(short.clone());
-        let open = || Log::open(&host, &dir(), small(), recovering(0), NOW);
+        let open = || Log::open(&host, &dir(), small_segments(), unclean_options(0), NOW);
         let mut log = open().or_else(|_| open()).unwrap().0;
         for n in 0..20 {
-            let batch = sequenced(9, 0, n * 3, 3);
-            match log.append_as_leader(None, &batch, by_leader(n / 7)) {
+            let batch = idempotent_batch(9, 0, n * 3, 3);
+            match log.append_as_leader(None, &batch, leader_params(n / 7)) {
                 Ok(_) => {}
-                Err(AppendError::Fault(fault)) if fault.passes() => {
-                    log.append_as_leader(None, &batch, by_leader(n / 7)).unwrap();
+                Err(AppendError::Fault(fault)) if fault.is_retriable() => {
+                    log.append_as_leader(None, &batch, leader_params(n / 7)).unwrap();
                 }
                 Err(other) => panic!("call {nth}: {other}"),
             }
@@ -87,14 +93,14 @@ fn a_batch_is_appended_and_synced_by_the_next_attempt_whichever_call_is_refused(
         }
         assert_eq!(log.recovery_point(), Offset(60), "call {nth}");
         drop(log);
-        let (log, _) = reopen(&disk, small(), recovering(60));
+        let (log, _) = reopen(&disk, small_segments(), unclean_options(60));
         let there = read_all(&log.view(), Offset::ZERO);
         disk.crash(nth as u64);
 
-        let (log, _) = reopen(&disk, small(), recovering(60));
+        let (log, _) = reopen(&disk, small_segments(), unclean_options(60));
         assert_eq!(read_all(&log.view(), Offset::ZERO), there, "call {nth}");
         assert_eq!(log.view().epochs().entries().len(), 3, "call {nth}");
-        if !short.has_refused() {
+        if !short.has_failed() {
             break;
         }
     }
@@ -103,16 +109,16 @@ fn a_batch_is_appended_and_synced_by_the_next_attempt_whichever_call_is_refused(
 
 /// As the owner of a log does it.
 fn make_durable(log: &mut Log) -> Result<(), partition_log::LogFault> {
-    if log.is_in_doubt() {
-        return log.save_again();
+    if log.needs_rewrite() {
+        return log.rewrite_unsynced();
     }
     let Some(job) = log.sync_job()? else {
         return Ok(());
     };
     match job.run() {
-        Ok(synced) => log.synced(synced),
+        Ok(synced) => log.finish_sync(synced),
         Err(fault) => {
-            assert!(fault.passes(), "{fault}");
+            assert!(fault.is_retriable(), "{fault}");
             return Err(fault);
         }
     }

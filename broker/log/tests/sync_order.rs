@@ -18,12 +18,12 @@ fn small_segments() -> LogConfig {
 
 /// A log whose broker was killed with unsynced records and restarted. Its next sync rewrites the small files.
 fn recovered_log() -> (SimDisk, Log) {
-    let (disk, mut log) = fresh(small_segments());
+    let (disk, mut log) = new_log(small_segments());
     for n in 0..20 {
-        append(&mut log, &sequenced(9, 0, 2 * n, 2));
+        append(&mut log, &idempotent_batch(9, 0, 2 * n, 2));
     }
     drop(log);
-    let (log, _) = reopen(&disk, small_segments(), recovering(0));
+    let (log, _) = reopen(&disk, small_segments(), unclean_options(0));
     (disk, log)
 }
 
@@ -50,14 +50,14 @@ fn close_syncs_the_files_of_a_job_that_is_still_queued() {
 
 #[test]
 fn close_returns_a_job_while_a_queued_job_has_unsynced_files() {
-    let (_disk, mut log) = fresh(small_segments());
-    append(&mut log, &sequenced(9, 0, 0, 2));
+    let (_disk, mut log) = new_log(small_segments());
+    append(&mut log, &idempotent_batch(9, 0, 0, 2));
     sync(&mut log);
     // This job syncs the producer snapshot. It does not move the recovery point.
     let queued = log.close().unwrap().unwrap();
 
     assert!(log.close().unwrap().is_some());
-    log.synced(queued.run().unwrap());
+    log.finish_sync(queued.run().unwrap());
     assert!(log.close().unwrap().is_none());
 }
 
@@ -70,9 +70,9 @@ fn the_topic_id_survives_a_power_loss_before_the_first_sync_after_recovery() {
         disk.sync_dir(&dir()).unwrap();
         disk.crash(seed);
 
-        let (log, _) = reopen(&disk, small_segments(), recovering(0));
+        let (log, _) = reopen(&disk, small_segments(), unclean_options(0));
         assert_eq!(
-            (log.topic(), log.log_end()),
+            (log.topic_id(), log.log_end()),
             (Some(TOPIC), Offset(40)),
             "seed {seed}"
         );
@@ -81,15 +81,15 @@ fn the_topic_id_survives_a_power_loss_before_the_first_sync_after_recovery() {
 
 #[test]
 fn the_topic_id_is_rewritten_when_its_first_sync_failed() {
-    let (disk, mut log) = fresh(small_segments());
+    let (disk, mut log) = new_log(small_segments());
     disk.fail_next_sync_for("partition.metadata", SyncFault::Fails);
-    assert!(log.append_as_leader(None, &values(1), by_leader(0)).is_err());
+    assert!(log.append_as_leader(None, &values(1), leader_params(0)).is_err());
 
     append(&mut log, &values(1));
     disk.crash(1);
 
     assert_eq!(
-        reopen(&disk, small_segments(), recovering(0)).0.topic(),
+        reopen(&disk, small_segments(), unclean_options(0)).0.topic_id(),
         Some(TOPIC)
     );
 }

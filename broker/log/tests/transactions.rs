@@ -17,7 +17,7 @@ fn aborted(log: &Log, from: i64, upto: i64) -> Vec<(i64, i64)> {
         .map(
             |AbortedTransaction {
                  producer: ProducerId(id),
-                 first,
+                 first_offset: first,
              }| (id, first.0),
         )
         .collect()
@@ -25,13 +25,13 @@ fn aborted(log: &Log, from: i64, upto: i64) -> Vec<(i64, i64)> {
 
 #[test]
 fn the_stable_offset_waits_for_open_transactions_and_aborted_ones_are_named() {
-    let (disk, mut log) = fresh(LogConfig {
+    let (disk, mut log) = new_log(LogConfig {
         segment_bytes: 400,
         ..LogConfig::default()
     });
     append(&mut log, &values(3));
-    append(&mut log, &data(1, 0));
-    append(&mut log, &data(2, 0));
+    append(&mut log, &txn_batch(1, 0));
+    append(&mut log, &txn_batch(2, 0));
     append(&mut log, &values(2));
     assert_eq!(log.bounds().last_stable, Offset(3));
 
@@ -42,7 +42,7 @@ fn the_stable_offset_waits_for_open_transactions_and_aborted_ones_are_named() {
     assert_eq!(aborted(&log, 0, 9), [(1, 3)]);
     assert_eq!(aborted(&log, 8, 9), []);
     // A marker above the watermark decides nothing yet.
-    assert_eq!(log.last_stable_below(Offset(7)), Offset(7));
+    assert_eq!(log.last_stable_offset(Offset(7)), Offset(7));
 
     let indexes: Vec<_> = files(&disk, ".txnindex");
     let before: Vec<_> = indexes
@@ -50,7 +50,7 @@ fn the_stable_offset_waits_for_open_transactions_and_aborted_ones_are_named() {
         .map(|name| disk.read_file(&dir().join(name), 1_000).unwrap())
         .collect();
     drop(log);
-    let (log, _) = reopen(&disk, LogConfig::default(), recovering(0));
+    let (log, _) = reopen(&disk, LogConfig::default(), unclean_options(0));
     assert_eq!(aborted(&log, 0, 9), [(1, 3)]);
     let after: Vec<_> = indexes
         .iter()
@@ -61,21 +61,21 @@ fn the_stable_offset_waits_for_open_transactions_and_aborted_ones_are_named() {
 
 #[test]
 fn recovery_from_the_middle_of_a_segment_names_each_aborted_transaction_once() {
-    let (disk, mut log) = fresh(LogConfig {
+    let (disk, mut log) = new_log(LogConfig {
         index_interval_bytes: 100,
         ..LogConfig::default()
     });
     for n in 0..5 {
-        append(&mut log, &data(1, n));
+        append(&mut log, &txn_batch(1, n));
         append_marker(&mut log, &marker(1, 0));
         append(&mut log, &values(2));
     }
     sync(&mut log);
     let (point, before) = (log.recovery_point(), aborted(&log, 0, 20));
-    append(&mut log, &data(1, 5));
+    append(&mut log, &txn_batch(1, 5));
     append_marker(&mut log, &marker(1, 0));
     drop(log);
-    let (log, report) = reopen(&disk, LogConfig::default(), recovering(point.0));
+    let (log, report) = reopen(&disk, LogConfig::default(), unclean_options(point.0));
 
     assert!(report.scanned_bytes < log.view().size_bytes() / 2, "{report:?}");
     assert_eq!(aborted(&log, 0, 22), [before, vec![(1, 20)]].concat());
@@ -83,12 +83,12 @@ fn recovery_from_the_middle_of_a_segment_names_each_aborted_transaction_once() {
 
 #[test]
 fn a_cut_marker_opens_its_transaction_again() {
-    let (_disk, mut log) = fresh(LogConfig::default());
-    append(&mut log, &data(1, 0));
+    let (_disk, mut log) = new_log(LogConfig::default());
+    append(&mut log, &txn_batch(1, 0));
     append_marker(&mut log, &marker(1, 0));
     log.truncate_to(Offset(1)).unwrap();
 
-    assert_eq!(log.last_stable_below(Offset(1)), Offset(0));
+    assert_eq!(log.last_stable_offset(Offset(1)), Offset(0));
     assert_eq!(aborted(&log, 0, 9), []);
     append_marker(&mut log, &marker(1, 1));
     assert_eq!(log.bounds().last_stable, Offset(2));
@@ -97,17 +97,17 @@ fn a_cut_marker_opens_its_transaction_again() {
 
 #[test]
 fn a_follower_learns_transactions_from_what_it_fetches() {
-    let (_disk, mut leader) = fresh(LogConfig::default());
-    append(&mut leader, &data(1, 0));
-    append(&mut leader, &data(2, 0));
+    let (_disk, mut leader) = new_log(LogConfig::default());
+    append(&mut leader, &txn_batch(1, 0));
+    append(&mut leader, &txn_batch(2, 0));
     append_marker(&mut leader, &marker(2, 0));
     let fetched = read_all(&leader.view(), Offset::ZERO);
-    let (_disk, mut follower) = fresh(LogConfig::default());
+    let (_disk, mut follower) = new_log(LogConfig::default());
     follower
         .append_as_follower(&fetched, ids::LeaderEpoch(0), NOW)
         .unwrap();
 
-    assert_eq!(follower.last_stable_below(Offset(3)), Offset(0));
+    assert_eq!(follower.last_stable_offset(Offset(3)), Offset(0));
     assert_eq!(aborted(&follower, 0, 3), [(2, 1)]);
 }
 
@@ -118,9 +118,9 @@ fn with_many_aborts() -> (host::SimDisk, LogConfig, Vec<(i64, i64)>) {
         index_interval_bytes: 200,
         ..LogConfig::default()
     };
-    let (disk, mut log) = fresh(config.clone());
+    let (disk, mut log) = new_log(config.clone());
     for id in 0..1_000 {
-        append(&mut log, &data(id, 0));
+        append(&mut log, &txn_batch(id, 0));
         append_marker(&mut log, &marker(id, 0));
     }
     let all = aborted(&log, 0, 2_000);
@@ -132,7 +132,7 @@ fn with_many_aborts() -> (host::SimDisk, LogConfig, Vec<(i64, i64)>) {
 #[test]
 fn an_index_that_is_not_as_it_was_written_is_made_anew_from_the_log() {
     type Harm = fn(&[u8]) -> Option<Vec<u8>>;
-    let harms: [Harm; 5] = [
+    let corruptions: [Harm; 5] = [
         |_| None,
         |bytes| Some(bytes[..34].to_vec()),
         |bytes| Some(vec![0; bytes.len()]),
@@ -140,19 +140,19 @@ fn an_index_that_is_not_as_it_was_written_is_made_anew_from_the_log() {
         // Another producer's.
         |bytes| Some([&bytes[..9], &[bytes[9] ^ 1], &bytes[10..]].concat()),
     ];
-    for (harm, place) in harms.into_iter().zip([0, 1, 2].into_iter().cycle()) {
+    for (corruption, index) in corruptions.into_iter().zip([0, 1, 2].into_iter().cycle()) {
         let (disk, config, all) = with_many_aborts();
-        let path = dir().join(&files(&disk, ".txnindex")[place]);
+        let path = dir().join(&files(&disk, ".txnindex")[index]);
         let whole = disk.read_file(&path, 1 << 20).unwrap();
-        match harm(&whole) {
+        match corruption(&whole) {
             Some(bytes) => host::replace_file(&disk, &path, &bytes).unwrap(),
             None => disk.remove_file(&path).unwrap(),
         }
 
-        let (log, report) = reopen(&disk, config.clone(), clean());
-        assert_eq!((aborted(&log, 0, 2_000), report.rebuilt_aborted), (all, 1));
+        let (log, report) = reopen(&disk, config.clone(), clean_options());
+        assert_eq!((aborted(&log, 0, 2_000), report.rebuilt_txn_indexes), (all, 1));
         assert_eq!(disk.read_file(&path, 1 << 20).unwrap(), whole);
-        assert_eq!(reopen(&disk, config, clean()).1.rebuilt_aborted, 0);
+        assert_eq!(reopen(&disk, config, clean_options()).1.rebuilt_txn_indexes, 0);
     }
 }
 
@@ -160,17 +160,17 @@ fn an_index_that_is_not_as_it_was_written_is_made_anew_from_the_log() {
 fn indexes_behind_a_segment_that_is_checked_get_no_entry_twice() {
     let (disk, config, all) = with_many_aborts();
     disk.remove_file(&dir().join(&files(&disk, ".index")[0])).unwrap();
-    assert_eq!(aborted(&reopen(&disk, config, clean()).0, 0, 2_000), all);
+    assert_eq!(aborted(&reopen(&disk, config, clean_options()).0, 0, 2_000), all);
 }
 
 #[test]
 fn a_read_is_told_of_the_aborted_transactions_in_it_and_of_few_more() {
     let (disk, config, all) = with_many_aborts();
-    let view = reopen(&disk, config, clean()).0.view();
+    let view = reopen(&disk, config, clean_options()).0.view();
     for from in (0..2_000).step_by(7) {
         let (begin, end) = (Offset(from), Offset(2_000));
         let slice = view
-            .read(begin, end, 1_000, partition_log::FirstBatch::Whole)
+            .read(begin, end, 1_000, partition_log::FirstBatch::Always)
             .unwrap()
             .unwrap();
         let read = wire::batch::Batches::new(slice.read().unwrap().into()).map_while(Result::ok);
@@ -180,16 +180,16 @@ fn a_read_is_told_of_the_aborted_transactions_in_it_and_of_few_more() {
             .filter(|(_, first)| (from - 1..=last).contains(first))
             .collect();
 
-        let told = view.aborted_in(&slice, begin, end).unwrap();
-        let told: Vec<_> = told
+        let reported = view.aborted_in_slice(&slice, begin, end).unwrap();
+        let reported: Vec<_> = reported
             .iter()
-            .map(|aborted| (aborted.producer.0, aborted.first.0))
+            .map(|aborted| (aborted.producer.0, aborted.first_offset.0))
             .collect();
         assert!(
-            inside.iter().all(|aborted| told.contains(aborted)),
-            "from {from}: {told:?}"
+            inside.iter().all(|aborted| reported.contains(aborted)),
+            "from {from}: {reported:?}"
         );
-        assert!(told.len() <= inside.len() + 3, "from {from}: {told:?}");
+        assert!(reported.len() <= inside.len() + 3, "from {from}: {reported:?}");
     }
 }
 
@@ -197,9 +197,9 @@ fn a_read_is_told_of_the_aborted_transactions_in_it_and_of_few_more() {
 /// given the aborted record.
 #[test]
 fn an_abort_is_told_to_readers_though_the_disk_has_no_room_for_its_index() {
-    let (disk, mut log) = fresh(LogConfig::default());
-    append(&mut log, &data(1, 0));
-    append(&mut log, &data(2, 0));
+    let (disk, mut log) = new_log(LogConfig::default());
+    append(&mut log, &txn_batch(1, 0));
+    append(&mut log, &txn_batch(2, 0));
     disk.set_inodes_exhausted(true);
     append_marker(&mut log, &marker(1, 0));
     append_marker(&mut log, &marker(2, 0));
@@ -217,18 +217,18 @@ fn an_abort_is_told_to_readers_though_the_disk_has_no_room_for_its_index() {
 
     drop(log);
     disk.crash(1);
-    let (mut log, _) = reopen(&disk, LogConfig::default(), recovering(0));
+    let (mut log, _) = reopen(&disk, LogConfig::default(), unclean_options(0));
     assert_eq!(aborted(&log, 0, 4), [(1, 0), (2, 1)]);
     assert!(
-        log.close().is_err_and(|fault| fault.passes()),
+        log.close().is_err_and(|fault| fault.is_retriable()),
         "nothing is called safe without it"
     );
 
     disk.set_inodes_exhausted(false);
     let _synced = log.close().unwrap().unwrap().run().unwrap();
-    let (log, report) = reopen(&disk, LogConfig::default(), clean());
+    let (log, report) = reopen(&disk, LogConfig::default(), clean_options());
     assert_eq!(
-        (aborted(&log, 0, 4), report.rebuilt_aborted),
+        (aborted(&log, 0, 4), report.rebuilt_txn_indexes),
         (vec![(1, 0), (2, 1)], 0)
     );
 }

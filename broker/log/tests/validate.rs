@@ -5,7 +5,7 @@ mod support;
 use bytes::Bytes;
 use ids::Offset;
 use partition_log::{
-    AppendRefusal, CleanupPolicy, LogConfig, ProduceVersionLimits, RecordError, RecordFlaw,
+    AppendRefusal, CleanupPolicy, InvalidRecord, LogConfig, ProduceVersionLimits, RecordError,
     StoredCompression, TimestampKind, check_payload,
 };
 use support::*;
@@ -21,15 +21,15 @@ fn with_header(batch: &Batch, change: impl FnOnce(&mut BatchHeader)) -> Batch {
     Batch::parse(&Bytes::from(bytes)).unwrap()
 }
 
-fn refused(config: LogConfig, batch: &Batch) -> AppendRefusal {
-    let (_disk, mut log) = fresh(config);
-    let refusal = refusal(log.append_as_leader(None, batch, by_leader(0)));
+fn expect_rejected(config: LogConfig, batch: &Batch) -> AppendRefusal {
+    let (_disk, mut log) = new_log(config);
+    let refusal = refusal(log.append_as_leader(None, batch, leader_params(0)));
     assert_eq!(log.log_end(), Offset(0), "nothing is appended");
     refusal
 }
 
 fn stored(config: LogConfig, batch: &Batch) -> Batch {
-    let (_disk, mut log) = fresh(config);
+    let (_disk, mut log) = new_log(config);
     append(&mut log, batch);
     let stored = batches(&log.view(), Offset::ZERO).remove(0);
     stored.check().unwrap();
@@ -43,7 +43,7 @@ fn as_stored(sent: &Batch) -> Bytes {
     Bytes::from(bytes)
 }
 
-fn malformed(refusal: &AppendRefusal) -> bool {
+fn is_malformed(refusal: &AppendRefusal) -> bool {
     matches!(refusal, AppendRefusal::Malformed { .. })
 }
 
@@ -56,7 +56,7 @@ fn r5_the_payload_is_exactly_one_batch() {
     assert_eq!(check(&one).unwrap().bytes, one);
     assert_eq!(check(&[]), Err(AppendRefusal::NoBatch));
     assert_eq!(check(&one[..one.len() - 1]), Err(AppendRefusal::NoBatch));
-    assert_eq!(check(&two), Err(AppendRefusal::SeveralBatches));
+    assert_eq!(check(&two), Err(AppendRefusal::MultipleBatches));
     assert_eq!(check(&two[..two.len() - 1]).unwrap().bytes, one);
 }
 
@@ -67,8 +67,8 @@ fn r5_other_formats_and_impossible_lengths() {
         batch[at..at + bytes.len()].copy_from_slice(bytes);
         check_payload(&Bytes::from(batch), ProduceVersionLimits::None).unwrap_err()
     };
-    assert_eq!(check(16, &[1]), AppendRefusal::OldMagic { magic: 1 });
-    assert_eq!(check(16, &[0]), AppendRefusal::OldMagic { magic: 0 });
+    assert_eq!(check(16, &[1]), AppendRefusal::UnsupportedMagic { magic: 1 });
+    assert_eq!(check(16, &[0]), AppendRefusal::UnsupportedMagic { magic: 0 });
     for corrupt in [
         check(16, &[3]),
         check(16, &[0xff]),
@@ -86,7 +86,7 @@ fn r6_zstd_needs_version_7() {
     let payload = builder.build();
     assert_eq!(
         check_payload(&payload, ProduceVersionLimits::NoZstd),
-        Err(AppendRefusal::ZstdTooEarly)
+        Err(AppendRefusal::ZstdUnsupported)
     );
     assert!(check_payload(&payload, ProduceVersionLimits::None).is_ok());
 }
@@ -95,8 +95,8 @@ fn r6_zstd_needs_version_7() {
 fn r14_the_base_offset_is_zero() {
     let batch = with_header(&values(1), |header| header.base_offset = 100);
     assert_eq!(
-        refused(LogConfig::default(), &batch),
-        AppendRefusal::BaseOffsetNotZero { given: 100 }
+        expect_rejected(LogConfig::default(), &batch),
+        AppendRefusal::BaseOffsetNotZero { actual: 100 }
     );
 }
 
@@ -109,7 +109,7 @@ fn r15_the_batch_is_not_larger_than_allowed() {
         ..LogConfig::default()
     };
     assert_eq!(
-        refused(limit(size - 1), &batch),
+        expect_rejected(limit(size - 1), &batch),
         AppendRefusal::BatchTooLarge {
             size_bytes: size.into(),
             limit_bytes: (size - 1).into()
@@ -124,7 +124,7 @@ fn r16_the_checksum_fits() {
     bytes[62] ^= 1;
     let batch = Batch::parse(&Bytes::from(bytes)).unwrap();
     assert!(matches!(
-        refused(LogConfig::default(), &batch),
+        expect_rejected(LogConfig::default(), &batch),
         AppendRefusal::Corrupt { .. }
     ));
     // The leader epoch is not covered: the broker writes it anyway.
@@ -153,8 +153,8 @@ fn r17_counts_and_deltas_agree_with_each_other_and_with_the_records() {
         (2, 1),
         (i32::MAX, i32::MAX - 1),
     ] {
-        let refusal = refused(LogConfig::default(), &changed(count, delta));
-        assert!(malformed(&refusal), "{count} {delta}: {refusal:?}");
+        let refusal = expect_rejected(LogConfig::default(), &changed(count, delta));
+        assert!(is_malformed(&refusal), "{count} {delta}: {refusal:?}");
     }
 }
 
@@ -163,7 +163,10 @@ fn r18_clients_write_no_control_batches() {
     let batch = with_header(&values(1), |header| {
         header.attributes = header.attributes.control()
     });
-    assert_eq!(refused(LogConfig::default(), &batch), AppendRefusal::ControlBatch);
+    assert_eq!(
+        expect_rejected(LogConfig::default(), &batch),
+        AppendRefusal::ControlBatch
+    );
 }
 
 #[test]
@@ -173,8 +176,8 @@ fn r19_a_producer_id_needs_a_sequence_but_not_the_other_way_round() {
             (header.producer_id, header.producer_epoch, header.base_sequence) = (id, epoch, sequence);
         })
     };
-    let refusal = refused(LogConfig::default(), &with(5, 0, -1));
-    assert!(matches!(refusal, AppendRefusal::SequenceMissing { .. }));
+    let refusal = expect_rejected(LogConfig::default(), &with(5, 0, -1));
+    assert!(matches!(refusal, AppendRefusal::MissingSequence { .. }));
     stored(LogConfig::default(), &with(-1, -1, 4));
     stored(LogConfig::default(), &with(5, -1, 0));
 }
@@ -185,10 +188,10 @@ fn r20_a_compacted_topic_names_every_record_without_a_key() {
     for key in [Some(&b"k"[..]), None, Some(b""), None] {
         builder.append(NOW.0, key, Some(b"v"), &[]);
     }
-    let batch = parsed(builder);
+    let batch = build_parsed(builder);
     let no_key = |batch_index| RecordError {
         batch_index,
-        why: RecordFlaw::NoKey,
+        reason: InvalidRecord::MissingKey,
     };
     for cleanup in [CleanupPolicy::Compact, CleanupPolicy::CompactAndDelete] {
         let config = LogConfig {
@@ -196,8 +199,8 @@ fn r20_a_compacted_topic_names_every_record_without_a_key() {
             ..LogConfig::default()
         };
         assert_eq!(
-            refused(config, &batch),
-            AppendRefusal::Records {
+            expect_rejected(config, &batch),
+            AppendRefusal::InvalidRecords {
                 records: vec![no_key(1), no_key(3)]
             }
         );
@@ -213,18 +216,21 @@ fn r21_times_are_near_the_brokers_clock() {
     };
     let hour = 3_600_000;
     for near in [NOW.0 + hour, NOW.0 - 1_000, NOW.0, -1] {
-        stored(config.clone(), &at_time(near));
+        stored(config.clone(), &batch_at(near));
     }
     for far in [NOW.0 + hour + 1, NOW.0 - 1_001, 0, -2, i64::MIN, i64::MAX] {
-        let AppendRefusal::Records { records } = refused(config.clone(), &at_time(far)) else {
+        let AppendRefusal::InvalidRecords { records } = expect_rejected(config.clone(), &batch_at(far))
+        else {
             panic!("{far}")
         };
-        assert!(records[0].why.concerns_time());
-        assert!(matches!(records[0].why, RecordFlaw::TimestampOutOfRange { given, .. } if given == far));
+        assert!(records[0].reason.is_timestamp_error());
+        assert!(
+            matches!(records[0].reason, InvalidRecord::TimestampOutOfRange { actual, .. } if actual == far)
+        );
     }
     // With the default nothing but the end of the numbers is too old.
-    stored(LogConfig::default(), &at_time(-2));
-    refused(LogConfig::default(), &at_time(i64::MIN));
+    stored(LogConfig::default(), &batch_at(-2));
+    expect_rejected(LogConfig::default(), &batch_at(i64::MIN));
 }
 
 #[test]
@@ -233,23 +239,24 @@ fn r22_only_brokers_claim_log_append_time() {
     builder.append(NOW.0 - 50, None, Some(b"v"), &[]);
     let claimed = Batch::parse(&builder.build_log_append_time(NOW.0 - 7)).unwrap();
     let appending = LogConfig {
-        timestamp_kind: TimestampKind::LogAppendTime,
+        timestamp_type: TimestampKind::LogAppendTime,
         ..LogConfig::default()
     };
-    let flaws = |refusal| match refusal {
-        AppendRefusal::Records { records } => {
-            records.into_iter().map(|record| record.why).collect::<Vec<_>>()
-        }
+    let errors = |refusal| match refusal {
+        AppendRefusal::InvalidRecords { records } => records
+            .into_iter()
+            .map(|record| record.reason)
+            .collect::<Vec<_>>(),
         other => panic!("{other:?}"),
     };
     assert_eq!(
-        flaws(refused(appending, &claimed)),
-        [RecordFlaw::ClaimsLogAppendTime]
+        errors(expect_rejected(appending, &claimed)),
+        [InvalidRecord::InvalidTimestampType]
     );
     let without_time = with_header(&claimed, |header| header.max_timestamp = -1);
     assert_eq!(
-        flaws(refused(LogConfig::default(), &without_time)),
-        [RecordFlaw::ClaimsLogAppendTime]
+        errors(expect_rejected(LogConfig::default(), &without_time)),
+        [InvalidRecord::InvalidTimestampType]
     );
 
     let stored = stored(LogConfig::default(), &claimed);
@@ -270,7 +277,7 @@ fn r23_the_batch_fits_into_a_segment() {
         ..LogConfig::default()
     };
     assert!(matches!(
-        refused(config(size - 1), &batch),
+        expect_rejected(config(size - 1), &batch),
         AppendRefusal::RecordListTooLarge { .. }
     ));
     stored(config(size), &batch);
@@ -285,7 +292,7 @@ fn the_order_of_the_rules_is_kafkas() {
         cleanup: CleanupPolicy::Compact,
         ..LogConfig::default()
     };
-    let many = sized(3, 100);
+    let many = sized_batch(3, 100);
     let corrupt = |batch: &Batch, base_offset: i64| {
         let mut header = batch.header;
         header.base_offset = base_offset;
@@ -296,11 +303,11 @@ fn the_order_of_the_rules_is_kafkas() {
         Batch::parse(&Bytes::from(bytes)).unwrap()
     };
     assert_eq!(
-        refused(config.clone(), &corrupt(&many, 7)),
-        AppendRefusal::BaseOffsetNotZero { given: 7 }
+        expect_rejected(config.clone(), &corrupt(&many, 7)),
+        AppendRefusal::BaseOffsetNotZero { actual: 7 }
     );
     assert!(matches!(
-        refused(config.clone(), &corrupt(&many, 0)),
+        expect_rejected(config.clone(), &corrupt(&many, 0)),
         AppendRefusal::BatchTooLarge { .. }
     ));
     let config = LogConfig {
@@ -308,7 +315,7 @@ fn the_order_of_the_rules_is_kafkas() {
         ..config
     };
     assert!(matches!(
-        refused(config.clone(), &corrupt(&many, 0)),
+        expect_rejected(config.clone(), &corrupt(&many, 0)),
         AppendRefusal::Corrupt { .. }
     ));
     let control = |count: i32| {
@@ -318,23 +325,26 @@ fn the_order_of_the_rules_is_kafkas() {
             header.producer_id = 4;
         })
     };
-    assert!(malformed(&refused(config.clone(), &control(0))));
-    assert_eq!(refused(config.clone(), &control(3)), AppendRefusal::ControlBatch);
+    assert!(is_malformed(&expect_rejected(config.clone(), &control(0))));
+    assert_eq!(
+        expect_rejected(config.clone(), &control(3)),
+        AppendRefusal::ControlBatch
+    );
     let no_sequence = with_header(&many, |header| header.producer_id = 4);
     assert!(matches!(
-        refused(config.clone(), &no_sequence),
-        AppendRefusal::SequenceMissing { .. }
+        expect_rejected(config.clone(), &no_sequence),
+        AppendRefusal::MissingSequence { .. }
     ));
     assert!(matches!(
-        refused(config.clone(), &many),
-        AppendRefusal::Records { .. }
+        expect_rejected(config.clone(), &many),
+        AppendRefusal::InvalidRecords { .. }
     ));
     let config = LogConfig {
         cleanup: CleanupPolicy::Delete,
         ..config
     };
     assert!(matches!(
-        refused(config, &many),
+        expect_rejected(config, &many),
         AppendRefusal::RecordListTooLarge { .. }
     ));
 }
@@ -345,13 +355,13 @@ fn r26_a_record_without_key_and_with_a_bad_time_counts_as_the_key_error() {
         cleanup: CleanupPolicy::Compact,
         ..LogConfig::default()
     };
-    let refusal = refused(config, &at_time(0x7fff_ffff_ffff_ffff));
+    let refusal = expect_rejected(config, &batch_at(0x7fff_ffff_ffff_ffff));
     assert_eq!(
         refusal,
-        AppendRefusal::Records {
+        AppendRefusal::InvalidRecords {
             records: vec![RecordError {
                 batch_index: 0,
-                why: RecordFlaw::NoKey
+                reason: InvalidRecord::MissingKey
             }]
         }
     );
@@ -364,18 +374,21 @@ fn r31_an_uncompressed_batch_keeps_odd_deltas_and_a_compressed_one_is_refused() 
         for delta in [0, 2, 1] {
             builder.append_at(delta, NOW.0, None, Some(b"v"), &[]);
         }
-        with_header(&parsed(builder), |header| header.last_offset_delta = 2)
+        with_header(&build_parsed(builder), |header| header.last_offset_delta = 2)
     };
     assert_eq!(
         stored(LogConfig::default(), &odd(Codec::None)).bytes,
         as_stored(&odd(Codec::None))
     );
-    assert!(malformed(&refused(LogConfig::default(), &odd(Codec::Gzip))));
+    assert!(is_malformed(&expect_rejected(
+        LogConfig::default(),
+        &odd(Codec::Gzip)
+    )));
     let rebuilding = LogConfig {
         compression: StoredCompression::Snappy,
         ..LogConfig::default()
     };
-    assert!(malformed(&refused(rebuilding, &odd(Codec::None))));
+    assert!(is_malformed(&expect_rejected(rebuilding, &odd(Codec::None))));
 }
 
 #[test]
@@ -385,7 +398,7 @@ fn every_codec_is_stored_as_it_came() {
         for n in 0..50 {
             builder.append(NOW.0 + n, Some(b"key"), Some(&[b'x'; 100]), &[(b"h", None)]);
         }
-        let sent = parsed(builder);
+        let sent = build_parsed(builder);
         assert_eq!(
             stored(LogConfig::default(), &sent).bytes,
             as_stored(&sent),
@@ -412,7 +425,7 @@ fn r31_compression_type_rebuilds_a_batch_and_keeps_its_records() {
         for n in 0..20 {
             builder.append(NOW.0 + n, Some(b"key"), Some(&[b'x'; 100]), &[]);
         }
-        let sent = parsed(builder);
+        let sent = build_parsed(builder);
         for (compression, codec) in wanted {
             let stored = stored(
                 LogConfig {
@@ -436,7 +449,7 @@ fn r34_the_largest_time_is_the_records_and_not_the_clients() {
         NOW.0 + 2
     );
     assert_eq!(
-        stored(LogConfig::default(), &at_time(-2)).header.max_timestamp,
+        stored(LogConfig::default(), &batch_at(-2)).header.max_timestamp,
         -1
     );
 }
@@ -447,24 +460,24 @@ fn r36_what_does_not_decompress_is_refused_with_the_reason() {
         header.attributes = header.attributes.with_codec(Codec::Zstd)
     });
     assert!(matches!(
-        refused(LogConfig::default(), &broken),
-        AppendRefusal::Undecompressable { .. }
+        expect_rejected(LogConfig::default(), &broken),
+        AppendRefusal::DecompressionFailed { .. }
     ));
     for id in 5..8 {
         let unknown = with_header(&values(1), |header| header.attributes.0 |= id);
         assert_eq!(
-            refused(LogConfig::default(), &unknown),
+            expect_rejected(LogConfig::default(), &unknown),
             AppendRefusal::UnknownCodec { id: id as u8 }
         );
     }
     let mut builder = BatchBuilder::new(Codec::Gzip);
     builder.append(NOW.0, None, Some(&[0; 100_000]), &[]);
     let small = LogConfig {
-        decompressed_bytes_max: 50_000,
+        max_decompressed_bytes: 50_000,
         ..LogConfig::default()
     };
     assert!(matches!(
-        refused(small, &parsed(builder)),
-        AppendRefusal::Undecompressable { .. }
+        expect_rejected(small, &build_parsed(builder)),
+        AppendRefusal::DecompressionFailed { .. }
     ));
 }

@@ -5,7 +5,7 @@
 //!  queue ─── which log is next; which could not be cleaned, and when they are tried again
 //!  round ─── one cleaning: handed out by the log's lane, worked here, put in place by the lane
 //! ```
-//! Must not: decide what stays of a log, [`partition_log::Cleaning`] does; or hold a lane up.
+//! Must not: decide what stays of a log, [`partition_log::CleaningPass`] does; or hold a lane up.
 
 mod pace;
 mod queue;

@@ -10,7 +10,7 @@ use host::Clock;
 use ids::Moment;
 use metadata::config::CleanerSettings;
 use parking_lot::{Condvar, Mutex};
-use partition_log::Wanted;
+use partition_log::CancelToken;
 
 /// How soon a thread that is held back notices that its cleaning was called off; and how much of the time in which it moved
 /// nothing is to its credit.
@@ -71,14 +71,14 @@ impl Pace {
     }
 
     /// Thread `index` has read or written so much. Comes back when it may go on, or must not.
-    pub(super) fn moved(&self, index: usize, size_bytes: u64, cleaning: &Wanted) -> ControlFlow<()> {
+    pub(super) fn moved(&self, index: usize, size_bytes: u64, cleaning: &CancelToken) -> ControlFlow<()> {
         // Whoever became ready meanwhile would wait for the end of this thread's turn.
         std::thread::yield_now();
         let mut state = self.state.lock();
         let mut unpaid = size_bytes as f64;
         loop {
             let settings = state.settings.filter(|settings| index < settings.threads);
-            let Some(settings) = settings.filter(|_| !cleaning.is_called_off()) else {
+            let Some(settings) = settings.filter(|_| !cleaning.is_cancelled()) else {
                 return ControlFlow::Break(());
             };
             let now = self.clock.now();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ids::{Moment, PartitionId};
-use partition_log::{CleaningStop, LogFault, TopicPartition};
+use partition_log::{CleaningError, LogFault, TopicPartition};
 use tokio::sync::oneshot;
 use tracing::{error, info};
 
@@ -72,9 +72,9 @@ impl Queue {
                 continue;
             };
             if let Ok(dirt) = &dirt {
-                dirtiest_ppm = dirtiest_ppm.max(dirt.ratio_ppm());
+                dirtiest_ppm = dirtiest_ppm.max(dirt.dirty_ratio_ppm());
                 overdue_ms = overdue_ms.max(dirt.overdue_ms);
-                if dirt.due.is_none() {
+                if dirt.reason.is_none() {
                     continue;
                 }
             }
@@ -85,7 +85,8 @@ impl Queue {
                 Err(fault) => self.has_failed(node, &hosted, 0, &fault.into(), Duration::ZERO),
             }
         }
-        self.due.sort_by_key(|due| (due.dirt.due, due.dirt.ratio_ppm()));
+        self.due
+            .sort_by_key(|due| (due.dirt.reason, due.dirt.dirty_ratio_ppm()));
         self.failed.retain(|id, _| wanting.contains(id));
         node.uncleanable.lock().retain(|id, _| wanting.contains(id));
         node.metrics.cleaner.looked(dirtiest_ppm, overdue_ms);
@@ -113,15 +114,15 @@ impl Queue {
         node: &Node,
         hosted: &Hosted,
         dirty_bytes: u64,
-        stop: &CleaningStop,
+        stop: &CleaningError,
         backoff: Duration,
     ) {
         // Where the next topic of this name has taken it, the files went with the name, and the disk is well.
         if !node.dirs.has_name(&hosted.name, hosted.id.topic) {
             return;
         }
-        if let CleaningStop::Fault(fault) = stop
-            && !matches!(fault, LogFault::Damaged { .. })
+        if let CleaningError::Fault(fault) = stop
+            && !matches!(fault, LogFault::Corrupt { .. })
         {
             node.dirs
                 .report(hosted.dir(), "a log cannot be cleaned", &hosted.name, fault);
@@ -146,19 +147,19 @@ impl Queue {
     }
 }
 
-fn next_step(stop: &CleaningStop) -> &'static str {
+fn next_step(stop: &CleaningError) -> &'static str {
     match stop {
-        CleaningStop::NoRoom | CleaningStop::Fault(LogFault::DiskFull { .. }) => {
+        CleaningError::DiskFull | CleaningError::Fault(LogFault::DiskFull { .. }) => {
             "make room on that disk, up to segment.bytes"
         }
-        CleaningStop::RecordTooLarge { .. } | CleaningStop::TooManyKeys { .. } => {
+        CleaningError::RecordTooLarge { .. } | CleaningError::TooManyKeys { .. } => {
             "raise log.cleaner.dedupe.buffer.size"
         }
-        CleaningStop::Fault(LogFault::Damaged { .. }) => {
+        CleaningError::Fault(LogFault::Corrupt { .. }) => {
             "where another replica is in sync, stop this broker, move the partition's directory away and start it again"
         }
-        CleaningStop::Fault(LogFault::Io { .. }) => "see to the disk, then restart this broker",
-        CleaningStop::Fault(LogFault::Shortage { .. }) | CleaningStop::CalledOff => {
+        CleaningError::Fault(LogFault::Io { .. }) => "see to the disk, then restart this broker",
+        CleaningError::Fault(LogFault::Exhausted { .. }) | CleaningError::Cancelled => {
             "it is tried again by itself"
         }
     }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use metadata::config::CleanerSettings;
 use partition_log::{
-    Cleaned, CleanerLimits, Cleaning, CleaningStop, Dirt, KeyRoom, LogFault, Progress, Replaced, Replacement,
-    Wanted,
+    CancelToken, CleanableRange, CleanerLimits, CleanerStats, CleaningError, CleaningPass, CleaningProgress,
+    LogFault, OffsetMapSize, ReplacedFiles, SegmentReplacement,
 };
 use tokio::sync::oneshot;
 use tracing::info;
@@ -24,14 +24,14 @@ const TOLD_EVERY: Duration = Duration::from_secs(30);
 /// A log that is to be cleaned.
 pub(super) struct DueLog {
     pub hosted: Arc<Hosted>,
-    pub dirt: Dirt,
+    pub dirt: CleanableRange,
 }
 
 pub(super) enum Outcome {
     Cleaned,
     /// It was not due any more, or was called off.
     Nothing,
-    Failed(CleaningStop),
+    Failed(CleaningError),
 }
 
 /// Cleans it; `pace` is told of the bytes that are read and written.
@@ -39,11 +39,11 @@ pub(super) fn clean(
     node: &Node,
     due: &DueLog,
     settings: &CleanerSettings,
-    pace: impl Fn(u64, &Wanted) -> ControlFlow<()>,
+    pace: impl Fn(u64, &CancelToken) -> ControlFlow<()>,
 ) -> Outcome {
     let hosted = &due.hosted;
     let limits = CleanerLimits {
-        keys: KeyRoom {
+        offset_map: OffsetMapSize {
             size_bytes: settings.dedupe_buffer_bytes,
             load_percent: settings.load_percent,
         },
@@ -54,7 +54,7 @@ pub(super) fn clean(
         Ok(Err(fault)) => return Outcome::Failed(fault.into()),
         Ok(Ok(None)) | Err(_) => return Outcome::Nothing,
     };
-    let (begun, wanted) = (node.clock.now(), cleaning.wanted().clone());
+    let (begun, wanted) = (node.clock.now(), cleaning.cancel_token().clone());
     let (mut told, mut moved_bytes) = (begun, 0);
     let worked = work(hosted, &mut cleaning, &mut |size_bytes| {
         node.metrics.cleaner.io.inc_by(size_bytes);
@@ -75,12 +75,12 @@ pub(super) fn clean(
             let took = node.clock.now().since(begun);
             node.metrics.cleaner.cleaned(&cleaned, took);
             node.dirs.checkpoints_are_due();
-            info!(partition = %hosted.name, upto = cleaned.upto.0, keys = cleaned.keys, before_bytes = cleaned.before_bytes,
+            info!(partition = %hosted.name, upto = cleaned.end_offset.0, keys = cleaned.keys, before_bytes = cleaned.before_bytes,
                 after_bytes = cleaned.after_bytes, written_bytes = cleaned.written_bytes, took_ms = took.as_millis(),
                 "log cleaned");
             Outcome::Cleaned
         }
-        Err(stop) if wanted.is_called_off() || matches!(stop, CleaningStop::CalledOff) => {
+        Err(stop) if wanted.is_cancelled() || matches!(stop, CleaningError::Cancelled) => {
             info!(partition = %hosted.name, "the cleaning of a log is called off");
             Outcome::Nothing
         }
@@ -90,9 +90,9 @@ pub(super) fn clean(
 
 fn work(
     hosted: &Hosted,
-    cleaning: &mut Cleaning,
-    pacer: partition_log::Pacer<'_>,
-) -> Result<Cleaned, CleaningStop> {
+    cleaning: &mut CleaningPass,
+    pacer: partition_log::ThrottleFn<'_>,
+) -> Result<CleanerStats, CleaningError> {
     std::thread::scope(|scope| {
         let mut removing = None;
         loop {
@@ -100,8 +100,8 @@ fn work(
             // Before the next replacement, whose old files may get the same names.
             removing.take().map_or(Ok(()), joined)?;
             match progress? {
-                Progress::Done(cleaned) => return Ok(cleaned),
-                Progress::Replace(replacement) => {
+                CleaningProgress::Done(cleaned) => return Ok(cleaned),
+                CleaningProgress::Replace(replacement) => {
                     let (old, replaced) = ask(hosted, |reply| CleaningStep::Replace(replacement, reply))?;
                     removing = Some(remove_meanwhile(scope, replaced?, old)?);
                 }
@@ -115,16 +115,16 @@ type Removing<'a> = ScopedJoinHandle<'a, Result<(), LogFault>>;
 /// Giving back the room of large files takes about as long as sieving the next ones.
 fn remove_meanwhile<'a>(
     scope: &'a Scope<'a, '_>,
-    replaced: Replaced,
-    old: Replacement,
-) -> Result<Removing<'a>, CleaningStop> {
+    replaced: ReplacedFiles,
+    old: SegmentReplacement,
+) -> Result<Removing<'a>, CleaningError> {
     let thread = std::thread::Builder::new().name("cleaner-remove".to_owned());
     let removing = thread.spawn_scoped(scope, move || {
         drop(old);
         replaced.remove()
     });
     // What stays behind goes at the next start.
-    removing.map_err(|_| CleaningStop::CalledOff)
+    removing.map_err(|_| CleaningError::Cancelled)
 }
 
 fn joined(removing: Removing<'_>) -> Result<(), LogFault> {
@@ -133,8 +133,11 @@ fn joined(removing: Removing<'_>) -> Result<(), LogFault> {
         .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-fn ask<T>(hosted: &Hosted, step: impl FnOnce(oneshot::Sender<T>) -> CleaningStep) -> Result<T, CleaningStop> {
+fn ask<T>(
+    hosted: &Hosted,
+    step: impl FnOnce(oneshot::Sender<T>) -> CleaningStep,
+) -> Result<T, CleaningError> {
     let (reply, answer) = oneshot::channel();
     hosted.lane.send(Event::Clean(hosted.id, step(reply)));
-    answer.blocking_recv().map_err(|_| CleaningStop::CalledOff)
+    answer.blocking_recv().map_err(|_| CleaningError::Cancelled)
 }

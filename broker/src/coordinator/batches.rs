@@ -5,7 +5,7 @@
 use broker_core::coordinator::{Entry, Record};
 use broker_core::shard::{TOMBSTONES_BYTES_MAX, WriteId};
 use bytes::Bytes;
-use partition_log::InTransaction;
+use partition_log::TxnAppend;
 use wire::EncodeError;
 use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
@@ -19,7 +19,7 @@ const BATCH_BYTES: usize = 256 << 10;
 /// A batch of whole writes.
 pub struct Built {
     pub batch: Batch,
-    pub transaction: Option<InTransaction>,
+    pub transaction: Option<TxnAppend>,
     pub writes: Vec<WriteId>,
 }
 

@@ -61,7 +61,7 @@ pub async fn run(hosted: Arc<Hosted>, plan: Plan, back: WayBack) {
     let read = loop {
         let reading = Arc::clone(&hosted);
         match tokio::task::spawn_blocking(move || read(&reading.log, plan)).await {
-            Ok(Err(Unreadable::Log(fault))) if fault.passes() => {
+            Ok(Err(Unreadable::Log(fault))) if fault.is_retriable() => {
                 if !std::mem::replace(&mut is_told, true) {
                     warn!(partition = %hosted.name, %fault, "this machine ran short: loading the {word}s is tried again");
                 }
@@ -97,7 +97,7 @@ fn read(log: &ReadView, plan: Plan) -> Result<(Shard, Offset), Unreadable> {
     let end = coordinator::load_end(convert::facts(bounds));
     let mut next = bounds.log_start;
     while next < end {
-        let slice = log.read(next, end, plan.read_bytes, FirstBatch::Whole);
+        let slice = log.read(next, end, plan.read_bytes, FirstBatch::Always);
         let slice = match slice {
             Ok(Some(slice)) => slice,
             // Compaction has left nothing of the rest.

@@ -11,7 +11,7 @@ use broker_core::group::Expired;
 use broker_core::produce::Acks;
 use broker_core::shard::{Outcome, ReplyId, Stamp, Unwritten, WriteId};
 use broker_core::transaction::{Decision, Notice};
-use partition_log::Origin;
+use partition_log::AppendOrigin;
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 use wire::codec::Codec;
@@ -156,7 +156,7 @@ impl Slot {
                 batch: built.batch,
                 wish: Wish {
                     acks: Acks::All,
-                    origin: Origin::Coordinator,
+                    origin: AppendOrigin::Coordinator,
                     under: Some(self.post.under()),
                     transaction: built.transaction,
                 },

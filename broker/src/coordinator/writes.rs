@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use broker_core::coordinator;
 use broker_core::shard::{Outcome, Unwritten, WriteId};
-use partition_log::{AppendError, AppendRefusal, Appended};
+use partition_log::{AppendError, AppendInfo, AppendRefusal};
 
 use super::event::{Report, WayBack};
 use super::load;
@@ -46,9 +46,9 @@ impl Following {
     }
 
     /// It is in the log, and too few replicas have it: they may come back.
-    async fn until_committed(&self, appended: Appended) {
+    async fn until_committed(&self, appended: AppendInfo) {
         self.tell(Outcome::Overdue);
-        if load::committed_up_to(&self.hosted, self.back.under, appended.last.next()).await {
+        if load::committed_up_to(&self.hosted, self.back.under, appended.last_offset.next()).await {
             self.tell(Outcome::Committed);
         } else {
             // The shard ends with its leadership; the next one reads what became of it.
@@ -66,13 +66,11 @@ fn refused(state: Option<PartState>) -> Unwritten {
     match state {
         Some(PartState::NotAdmitted { refusal, .. }) => coordinator::unappended(refusal),
         Some(PartState::Failed { error, .. }) => match error {
-            AppendError::Fault(_) | AppendError::Refused(AppendRefusal::GuardOutdated) => {
-                Unwritten::Elsewhere
-            }
-            AppendError::Refused(AppendRefusal::StaleProducerEpoch { .. }) => Unwritten::StaleProducer,
-            AppendError::Refused(AppendRefusal::StaleCoordinator { .. }) => Unwritten::StaleCoordinator,
-            AppendError::Refused(AppendRefusal::TransactionOver { .. }) => Unwritten::TransactionOver,
-            AppendError::Refused(_) => Unwritten::Impossible,
+            AppendError::Fault(_) | AppendError::Rejected(AppendRefusal::StaleGuard) => Unwritten::Elsewhere,
+            AppendError::Rejected(AppendRefusal::StaleProducerEpoch { .. }) => Unwritten::StaleProducer,
+            AppendError::Rejected(AppendRefusal::StaleCoordinatorEpoch { .. }) => Unwritten::StaleCoordinator,
+            AppendError::Rejected(AppendRefusal::TransactionEnded { .. }) => Unwritten::TransactionOver,
+            AppendError::Rejected(_) => Unwritten::Impossible,
         },
         _ => Unwritten::Unavailable,
     }

@@ -7,7 +7,7 @@ use host::Clock;
 use ids::Moment;
 use observe::{Collected, Counter, Metrics};
 use parking_lot::Mutex;
-use partition_log::Cleaned;
+use partition_log::CleanerStats;
 
 /// The counts of the cleaner.
 pub struct CleanerCounts {
@@ -24,7 +24,7 @@ struct Last {
     looked_at: Moment,
     dirtiest_ppm: u32,
     overdue_ms: u64,
-    cleaned: Cleaned,
+    cleaned: CleanerStats,
     took: Duration,
 }
 
@@ -34,7 +34,7 @@ impl CleanerCounts {
             looked_at: clock.now(),
             dirtiest_ppm: 0,
             overdue_ms: 0,
-            cleaned: Cleaned::default(),
+            cleaned: CleanerStats::default(),
             took: Duration::ZERO,
         }));
         let (shown, time) = (Arc::clone(&last), Arc::clone(clock));
@@ -64,7 +64,7 @@ impl CleanerCounts {
     }
 
     /// It has cleaned one.
-    pub fn cleaned(&self, cleaned: &Cleaned, took: Duration) {
+    pub fn cleaned(&self, cleaned: &CleanerStats, took: Duration) {
         self.removed
             .inc_by(cleaned.before_bytes.saturating_sub(cleaned.after_bytes));
         let mut last = self.last.lock();

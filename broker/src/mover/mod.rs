@@ -10,7 +10,7 @@ use std::time::Duration;
 use ids::PartitionId;
 use metadata::config::broker_value;
 use metadata::record::ConfigResource;
-use partition_log::{CopyProgress, LogCopy, LogFault};
+use partition_log::{CopyProgress, FutureLog, LogFault};
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 use tracing::{error, info, warn};
@@ -130,7 +130,7 @@ fn accept_or_tell(node: &Node, hosted: &Hosted, to: DirIndex) {
 }
 
 async fn carry_out(node: &Arc<Node>, hosted: &Arc<Hosted>, mut wish: Move) -> Result<(), LogFault> {
-    let mut copy = LogCopy::new(node.dirs.host(), &wish.copy.path);
+    let mut copy = FutureLog::new(node.dirs.host(), &wish.copy.path);
     let (begun, mut told) = (node.clock.now(), node.clock.now());
     while is_wished(node, hosted, &wish) {
         let piece = (rate(node) / 10).clamp(PIECE_BYTES.0, PIECE_BYTES.1) as u32;
@@ -218,7 +218,7 @@ fn give_up(node: &Node, hosted: &Arc<Hosted>, wish: &Move, fault: &LogFault) {
     if !is_wished(node, hosted, wish) || !node.dirs.has_name(&hosted.name, hosted.id.topic) {
         return;
     }
-    if fault.fails_directory() {
+    if fault.is_log_dir_failure() {
         let is_of_copy = fault.path().starts_with(node.dirs.path(wish.to));
         let dir = if is_of_copy { wish.to } else { hosted.dir() };
         node.dirs

@@ -141,7 +141,7 @@ fn remove(dirs: &Dirs, doomed: Doomed) -> Option<Doomed> {
         Doomed::Partition(dir, path) => match dirs.remove(*dir, path) {
             Ok(()) => {}
             // For want of a descriptor, most likely.
-            Err(fault) if fault.passes() => return Some(doomed),
+            Err(fault) if fault.is_retriable() => return Some(doomed),
             Err(fault) => warn!(%fault, "files of a deleted log stay behind"),
         },
         Doomed::Files(paths) => {

@@ -8,26 +8,30 @@ use std::sync::Arc;
 use ids::PartitionId;
 use parking_lot::Mutex;
 use partition_log::{
-    Cleaned, CleanerLimits, Cleaning, CleaningStop, Dirt, LogFault, Replaced, Replacement, Wanted,
+    CancelToken, CleanableRange, CleanerLimits, CleanerStats, CleaningError, CleaningPass, LogFault,
+    ReplacedFiles, SegmentReplacement,
 };
 use tokio::sync::oneshot;
 
 use super::dirs::DirIndex;
 
 /// How much there is to clean in each log of a lane whose policy compacts.
-pub type Dirts = Vec<(PartitionId, Result<Dirt, LogFault>)>;
+pub type Dirts = Vec<(PartitionId, Result<CleanableRange, LogFault>)>;
 
 /// A step of one cleaning. Nothing comes back where there is no such partition here any more.
 pub enum CleaningStep {
     /// Hand it out, if it is still due.
-    Begin(CleanerLimits, oneshot::Sender<Result<Option<Cleaning>, LogFault>>),
+    Begin(
+        CleanerLimits,
+        oneshot::Sender<Result<Option<CleaningPass>, LogFault>>,
+    ),
     /// Put these segments in place. They come back, so that the lane closes no large file.
     Replace(
-        Replacement,
-        oneshot::Sender<(Replacement, Result<Replaced, CleaningStop>)>,
+        SegmentReplacement,
+        oneshot::Sender<(SegmentReplacement, Result<ReplacedFiles, CleaningError>)>,
     ),
     /// It is over.
-    End(Wanted, Cleaned),
+    End(CancelToken, CleanerStats),
 }
 
 /// A log whose last cleaning failed (L-43).

@@ -4,7 +4,7 @@
 //! Must not: hold the files of all logs open at a time.
 
 use parking_lot::Mutex;
-use partition_log::{LogFault, SyncJob, Synced};
+use partition_log::{LogFault, SyncJob, SyncReceipt};
 use tracing::info;
 
 use super::dirs::Marks;
@@ -32,7 +32,7 @@ pub fn close_all(owned: Vec<Owned>, shared: &Shared) -> Vec<Marks> {
 
 fn close(mut owned: Vec<Owned>, shared: &Shared) -> Vec<Marks> {
     let mut jobs = Vec::new();
-    let mut results: Vec<Result<Option<Synced>, LogFault>> = Vec::new();
+    let mut results: Vec<Result<Option<SyncReceipt>, LogFault>> = Vec::new();
     for (at, owned) in owned.iter_mut().enumerate() {
         results.push(owned.close(shared).map(|job| {
             jobs.extend(job.map(|job| (at, job)));
@@ -43,7 +43,7 @@ fn close(mut owned: Vec<Owned>, shared: &Shared) -> Vec<Marks> {
         results[at] = synced.map(Some);
     }
     for (owned, result) in owned.iter_mut().zip(&mut results) {
-        if result.as_ref().is_err_and(LogFault::passes) {
+        if result.as_ref().is_err_and(LogFault::is_retriable) {
             *result = owned.close_alone(shared);
         }
     }
@@ -53,7 +53,7 @@ fn close(mut owned: Vec<Owned>, shared: &Shared) -> Vec<Marks> {
         .collect()
 }
 
-type Done = Vec<(usize, Result<Synced, LogFault>)>;
+type Done = Vec<(usize, Result<SyncReceipt, LogFault>)>;
 
 fn sync(jobs: Vec<(usize, SyncJob)>) -> Done {
     let (threads, done) = (SYNCS_AT_A_TIME.min(jobs.len()), Mutex::new(Done::new()));

@@ -98,7 +98,7 @@ impl Dirs {
             for one in log_dir.partitions().map_err(LogDirError::Fault)? {
                 found.entry(one.partition).or_default().push(index);
             }
-            for copy in log_dir.copies_on_the_move().map_err(LogDirError::Fault)? {
+            for copy in log_dir.future_logs().map_err(LogDirError::Fault)? {
                 let copies = moving.entry(copy.partition.clone()).or_default();
                 copies.push((index, copy));
             }
@@ -112,7 +112,10 @@ impl Dirs {
         let placed = copies::one_each(&host, &paths, found, clock.wall()).map_err(DirsError::Several)?;
         // All of them can be used: from here on something is changed.
         for dir in &dirs {
-            dir.log_dir.lock().take_into_use().map_err(LogDirError::Fault)?;
+            dir.log_dir
+                .lock()
+                .clear_clean_shutdown()
+                .map_err(LogDirError::Fault)?;
         }
         let is_unclean = |dir: &DirIndex| !dirs[dir.0].was_clean;
         let to_recover = placed.values().filter(|dir| is_unclean(dir)).count();
@@ -196,14 +199,14 @@ impl Dirs {
             }
             return;
         }
-        if let LogFault::Shortage { .. } = fault {
+        if let LogFault::Exhausted { .. } = fault {
             return self.ran_short(dir, what, whom, fault);
         }
         if self.has_failed(dir) {
             debug!(%directory, what, %whom, %fault, "in a directory that failed");
             return;
         }
-        match fault.fails_directory() {
+        match fault.is_log_dir_failure() {
             true => {
                 error!(what, %whom, %fault, "the disk failed");
                 self.fail(dir);

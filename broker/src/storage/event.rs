@@ -13,7 +13,9 @@ use broker_core::replica::{DeletionRefusal, FollowerFetch, IsrAnswer};
 use ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use parking_lot::Mutex;
-use partition_log::{ActiveProducer, Entrant, Guarded, InTransaction, LogFault, Origin, Synced};
+use partition_log::{
+    ActiveProducer, AppendOrigin, LogFault, SyncReceipt, TxnAppend, TxnProducer, VerificationStatus,
+};
 use tokio::sync::oneshot;
 use wire::batch::Batch;
 
@@ -37,7 +39,7 @@ pub enum Event {
         ticket: (Arc<Ticket>, usize),
     },
     /// A producer is about to write in a transaction (T-20). Nothing comes where this broker does not lead.
-    Guard(PartitionId, Entrant, oneshot::Sender<Guarded>),
+    Guard(PartitionId, TxnProducer, oneshot::Sender<VerificationStatus>),
     /// Which producers does the log remember? Nothing comes where there is no such partition here.
     Producers(PartitionId, oneshot::Sender<Vec<ActiveProducer>>),
     /// Nobody waits for this any more.
@@ -77,7 +79,7 @@ pub enum Event {
     /// partition here.
     LowWatermark(PartitionId, oneshot::Sender<Option<LogStart>>),
     /// A log was synced, or was not.
-    Synced(PartitionId, Result<Synced, LogFault>),
+    Synced(PartitionId, Result<SyncReceipt, LogFault>),
     /// What is to be written into the checkpoints?
     Marks(oneshot::Sender<Vec<Marks>>),
     /// A log directory failed.
@@ -100,11 +102,11 @@ pub struct Wish {
     /// What whoever sends it wants to be told.
     pub acks: Acks,
     /// Who that is.
-    pub origin: Origin,
+    pub origin: AppendOrigin,
     /// Only under this leadership: what is appended was decided under it.
     pub under: Option<LeaderEpoch>,
     /// What it is to a transaction.
-    pub transaction: Option<InTransaction>,
+    pub transaction: Option<TxnAppend>,
 }
 
 /// A deletion of records that has begun: the log start is where it must be here, and maybe not yet elsewhere.

@@ -62,7 +62,7 @@ impl Hosted {
         let view = &self.seen.load().view;
         let bounds = self.log.bounds();
         let last = ids::Offset(bounds.log_end.0 - 1);
-        let last_epoch = self.log.epochs().epoch_at(last);
+        let last_epoch = self.log.epochs().epoch_for_offset(last);
         let leads = matches!(view.serving, Serving::Leader { .. });
         let committed_end = match i64::try_from(self.lag.load(Ordering::Relaxed)) {
             Ok(lag @ 1..) if !leads => bounds.log_end.0.saturating_add(lag),

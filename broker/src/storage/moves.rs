@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use ids::PartitionId;
 use parking_lot::Mutex;
-use partition_log::{CopyProgress, LogCopy, LogFault, PartitionDir};
+use partition_log::{CopyProgress, FutureLog, LogFault, PartitionDir};
 use tokio::sync::{Notify, oneshot};
 
 use super::dirs::DirIndex;
@@ -31,9 +31,9 @@ pub struct LastStep {
     /// Where to.
     pub wish: Move,
     /// What is there so far.
-    pub copy: LogCopy,
+    pub copy: FutureLog,
     /// Nothing comes where there is no such partition here.
-    pub reply: oneshot::Sender<(LogCopy, Result<bool, LogFault>)>,
+    pub reply: oneshot::Sender<(FutureLog, Result<bool, LogFault>)>,
 }
 
 /// All moves.

@@ -23,7 +23,7 @@ use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::produce::Acks;
 use broker_core::replica::{Effect, Replica, Role};
 use ids::Moment;
-use partition_log::{Appended, Log, LogFault, ReadError};
+use partition_log::{AppendInfo, Log, LogFault, ReadError};
 use tracing::{error, info};
 
 pub use self::effort::Effort;
@@ -37,7 +37,7 @@ use crate::replication::FetchOrder;
 
 /// An append that is answered after a sync.
 struct Unanswered {
-    appended: Appended,
+    appended: AppendInfo,
     acks: Acks,
     ticket: (Arc<Ticket>, usize),
 }
@@ -104,7 +104,7 @@ impl Owned {
             match effect {
                 Effect::EpochStarted { leader_epoch, at } => {
                     info!(partition = %self.hosted.name, %leader_epoch, log_end = at.0.0, "leading");
-                    self.log.begin_epoch(leader_epoch);
+                    self.log.assign_epoch_start(leader_epoch);
                 }
                 Effect::StartFetching {
                     leader, leader_epoch, ..
@@ -129,7 +129,7 @@ impl Owned {
                     self.hosted.waits.wake(Wake::WatermarkMoved);
                 }
                 Effect::LogStartMoved { to } => {
-                    if let Err(error) = self.log.raise_log_start(to.0) {
+                    if let Err(error) = self.log.increment_log_start(to.0) {
                         self.log_start_stays(shared, waits, &error);
                     }
                 }
@@ -179,7 +179,7 @@ impl Owned {
 
     fn publish_watermark(&mut self, to: HighWatermark) {
         let watermark = to.0;
-        let last_stable = self.log.last_stable_below(watermark);
+        let last_stable = self.log.last_stable_offset(watermark);
         self.log.publish(watermark, last_stable);
     }
 
@@ -187,7 +187,7 @@ impl Owned {
     /// tells the controller.
     fn faulted(&mut self, shared: &Shared, waits: &mut Waits, what: &'static str, fault: &LogFault) {
         self.report(shared, what, fault);
-        if fault.fails_directory() {
+        if fault.is_log_dir_failure() {
             self.leave_service(shared, waits);
         }
     }

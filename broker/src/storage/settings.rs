@@ -5,7 +5,9 @@
 use std::time::Duration;
 
 use metadata::config::{CleanupPolicy, Compression, TimestampType, TopicSettings};
-use partition_log::{CleanupPolicy as LogCleanup, Compaction, LogConfig, StoredCompression, TimestampKind};
+use partition_log::{
+    CleanupPolicy as LogCleanup, CompactionConfig, LogConfig, StoredCompression, TimestampKind,
+};
 
 /// The configuration of a topic's logs, where idle producers are forgotten after `producer_expiration`.
 pub fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogConfig {
@@ -16,7 +18,7 @@ pub fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogCo
         index_interval_bytes: topic.index_interval_bytes,
         segment_index_bytes: topic.index_bytes_max,
         max_message_bytes: topic.batch_bytes_max,
-        timestamp_kind: match topic.timestamp_type {
+        timestamp_type: match topic.timestamp_type {
             TimestampType::CreateTime => TimestampKind::CreateTime,
             TimestampType::LogAppendTime => TimestampKind::LogAppendTime,
         },
@@ -24,11 +26,11 @@ pub fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogCo
         timestamp_after_max_ms: millis(topic.timestamp_after_max),
         compression: compression(topic.compression),
         cleanup: cleanup(topic.cleanup),
-        compaction: Compaction {
-            dirty_ppm_min: topic.dirty_ppm_min,
-            lag_min_ms: millis(topic.compaction_lag_min),
-            lag_max_ms: topic.compaction_lag_max.map(millis),
-            tombstone_retention_ms: millis(topic.tombstone_retention),
+        compaction: CompactionConfig {
+            min_dirty_ppm: topic.dirty_ppm_min,
+            min_lag_ms: millis(topic.compaction_lag_min),
+            max_lag_ms: topic.compaction_lag_max.map(millis),
+            delete_retention_ms: millis(topic.tombstone_retention),
         },
         file_delete_delay: topic.file_delete_delay,
         flush_messages: topic.flush_records.unwrap_or(u64::MAX),
@@ -36,7 +38,7 @@ pub fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogCo
         retention_ms: topic.retention.map(millis),
         retention_bytes: topic.retention_bytes,
         producer_id_expiration_ms: millis(producer_expiration),
-        decompressed_bytes_max: topic.decompressed_bytes_max,
+        max_decompressed_bytes: topic.decompressed_bytes_max,
     }
 }
 

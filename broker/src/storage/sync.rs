@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender};
 
 use ids::PartitionId;
-use partition_log::{LogFault, SyncJob, Synced, Writeback};
+use partition_log::{LogFault, SyncJob, SyncReceipt, Writeback};
 
 use super::dirs::DirIndex;
 use super::event::{Event, LaneHandle};
@@ -95,7 +95,7 @@ fn run(jobs: &Receiver<Job>, metrics: &BrokerMetrics, waiting: &AtomicUsize) {
         let Sync { partition, job, lane } = match job {
             Job::Sync(sync) => *sync,
             Job::Writeback(piece) => {
-                piece.begin();
+                piece.start();
                 continue;
             }
         };
@@ -109,7 +109,7 @@ fn run(jobs: &Receiver<Job>, metrics: &BrokerMetrics, waiting: &AtomicUsize) {
 ///
 /// # Errors
 /// Why it is not.
-pub fn carry_out(job: &SyncJob, metrics: &BrokerMetrics) -> Result<Synced, LogFault> {
+pub fn carry_out(job: &SyncJob, metrics: &BrokerMetrics) -> Result<SyncReceipt, LogFault> {
     let begun = metrics.clock.now();
     let synced = job.run()?;
     metrics.syncs.record(metrics.clock.now().since(begun));

@@ -7,7 +7,7 @@ use std::time::Duration;
 use broker_core::produce::{ProduceRefusal, WaitOutcome, WaiterId};
 use ids::{Offset, PartitionId};
 use parking_lot::Mutex;
-use partition_log::{AppendError, Appended};
+use partition_log::{AppendError, AppendInfo};
 use tokio::sync::Notify;
 
 /// What became of one partition's batch.
@@ -18,14 +18,14 @@ pub enum PartState {
     /// Appended; waits for the in-sync replicas.
     Waiting {
         /// What was appended.
-        appended: Appended,
+        appended: AppendInfo,
         /// The name of the wait.
         waiter: WaiterId,
     },
     /// Appended, and the wait, if there was one, is over.
     Appended {
         /// What was appended.
-        appended: Appended,
+        appended: AppendInfo,
         /// How the wait ended.
         outcome: WaitOutcome,
     },

@@ -12,7 +12,7 @@ use broker_core::transaction::{self, Marked, Marker, Marking, TopicPartition, Tr
 use futures::future::join_all;
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::Image;
-use partition_log::Origin;
+use partition_log::AppendOrigin;
 use tracing::warn;
 use wire::ErrorCode;
 
@@ -112,7 +112,7 @@ async fn write_one(node: &Node, image: &Image, marker: Marker, (topic, index): &
         batch,
         wish: Wish {
             acks: Acks::All,
-            origin: Origin::Coordinator,
+            origin: AppendOrigin::Coordinator,
             under: None,
             transaction: Some(part),
         },

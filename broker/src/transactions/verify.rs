@@ -14,7 +14,7 @@ use ids::ProducerId;
 use metadata::config::{Value, broker_value};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use partition_log::{Entrant, Guard, Guarded, ProducerEpoch};
+use partition_log::{ProducerEpoch, TxnProducer, VerificationGuard, VerificationStatus};
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 
@@ -48,7 +48,7 @@ pub async fn guards(
     image: &Image,
     writer: Writer<'_>,
     partitions: &[(Arc<Hosted>, i32)],
-) -> Vec<Result<Option<Guard>, ErrorCode>> {
+) -> Vec<Result<Option<VerificationGuard>, ErrorCode>> {
     let adding = match writer.version {
         Version::Two => Adding::Adds(Version::Two),
         _ if is_verifying(node, image) => Adding::VerifiesOnly,
@@ -60,12 +60,16 @@ pub async fn guards(
         .collect();
     let mut guarded = Vec::with_capacity(asked.len());
     for answered in asked {
-        guarded.push(answered.await.unwrap_or(Guarded::Settled(Guard::NONE)));
+        guarded.push(
+            answered
+                .await
+                .unwrap_or(VerificationStatus::NotRequired(VerificationGuard::NONE)),
+        );
     }
     let name =
         |hosted: &Hosted| -> TopicPartition { (hosted.name.topic.as_str().into(), hosted.name.partition) };
     let each = || partitions.iter().map(|(hosted, _)| hosted).zip(&guarded);
-    let unverified = each().filter(|(_, guarded)| matches!(guarded, Guarded::Unverified(_)));
+    let unverified = each().filter(|(_, guarded)| matches!(guarded, VerificationStatus::Required(_)));
     let add = Add {
         producer: writer.producer,
         partitions: unverified.map(|(hosted, _)| name(hosted)).collect(),
@@ -75,9 +79,9 @@ pub async fn guards(
         true => Codes::new(),
         false => ask(node, image, writer.id.into(), add).await,
     };
-    let result = |(hosted, guarded): (&Arc<Hosted>, &Guarded)| match *guarded {
-        Guarded::Settled(guard) => Ok(Some(guard)),
-        Guarded::Unverified(guard) => {
+    let result = |(hosted, guarded): (&Arc<Hosted>, &VerificationStatus)| match *guarded {
+        VerificationStatus::NotRequired(guard) => Ok(Some(guard)),
+        VerificationStatus::Required(guard) => {
             match codes.get(&name(hosted)).copied().unwrap_or(errors::UNREACHABLE) {
                 ErrorCode::NONE => Ok(Some(guard)),
                 code => {
@@ -104,13 +108,13 @@ fn is_verifying(node: &Node, image: &Image) -> bool {
     ) != Value::Boolean(false)
 }
 
-fn guard(hosted: &Hosted, writer: Writer<'_>, sequence: i32) -> oneshot::Receiver<Guarded> {
+fn guard(hosted: &Hosted, writer: Writer<'_>, sequence: i32) -> oneshot::Receiver<VerificationStatus> {
     let (reply, answered) = oneshot::channel();
-    let entrant = Entrant {
+    let entrant = TxnProducer {
         producer: ProducerId(writer.producer.id.0),
         epoch: ProducerEpoch(writer.producer.epoch),
         sequence,
-        epochs: convert::epochs(writer.version),
+        epoch_policy: convert::epochs(writer.version),
     };
     hosted.lane.send(Event::Guard(hosted.id, entrant, reply));
     answered

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, ValueEnum};
 use host::OsDisk;
-use partition_log::dump::{Damage, Detail, DumpSummary, dump_segment, each_batch};
+use partition_log::dump::{CorruptTail, Detail, DumpSummary, dump_segment, for_each_batch};
 use serde_json::{Value, json};
 use wire::batch::{Batch, Record, TimestampType};
 use wire::codec::Codec;
@@ -115,7 +115,7 @@ fn as_text(file: &Path, detail: DumpDetail) -> std::io::Result<DumpSummary> {
 fn as_json(file: &Path, detail: DumpDetail) -> std::io::Result<DumpSummary> {
     let mut out = BufWriter::new(Answers);
     let mut summary = DumpSummary::default();
-    let ended = each_batch(&OsDisk, file, &mut |position, batch| {
+    let ended = for_each_batch(&OsDisk, file, &mut |position, batch| {
         let intact = batch.check().is_ok();
         let mut shown = header(batch, position, intact);
         summary.batches += 1;
@@ -129,7 +129,7 @@ fn as_json(file: &Path, detail: DumpDetail) -> std::io::Result<DumpSummary> {
         }
         writeln!(out, "{shown}")
     })?;
-    if let Some(Damage { bytes, what }) = ended {
+    if let Some(CorruptTail { bytes, reason: what }) = ended {
         summary.trailing_bytes = bytes;
         writeln!(out, "{}", json!({ "invalid_bytes": bytes, "why": what }))?;
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use broker_core::transaction::Version;
 use controller_core::feed;
-use partition_log::{CleanerLimits, KeyRoom};
+use partition_log::{CleanerLimits, OffsetMapSize};
 
 use crate::chance::Chance;
 use crate::client::{Habits, Manners};
@@ -311,7 +311,7 @@ pub struct Compaction {
     /// Their `segment.bytes`.
     pub segment_bytes: u32,
     /// When they are due.
-    pub rules: partition_log::Compaction,
+    pub rules: partition_log::CompactionConfig,
     /// What a cleaning may take.
     pub limits: CleanerLimits,
 }
@@ -644,15 +644,15 @@ fn compaction(seed: u64, limits: &Limits) -> Option<Compaction> {
     let is_drawn = chance.per_mille(400) && !limits.without.contains(&Extra::Compaction);
     (is_asked || is_drawn).then(|| Compaction {
         segment_bytes: *chance.pick(&[1024, 2048]),
-        rules: partition_log::Compaction {
-            dirty_ppm_min: *chance.pick(&[0, 100_000, 500_000]),
-            lag_min_ms: 0,
+        rules: partition_log::CompactionConfig {
+            min_dirty_ppm: *chance.pick(&[0, 100_000, 500_000]),
+            min_lag_ms: 0,
             // Records are as old as the run, so from then on every look ends the segment that is written.
-            lag_max_ms: *chance.pick(&[None, None, Some(6_000)]),
-            tombstone_retention_ms: *chance.pick(&[1, 500, 3_000]),
+            max_lag_ms: *chance.pick(&[None, None, Some(6_000)]),
+            delete_retention_ms: *chance.pick(&[1, 500, 3_000]),
         },
         limits: CleanerLimits {
-            keys: KeyRoom {
+            offset_map: OffsetMapSize {
                 size_bytes: *chance.pick(&[0, 100_000]),
                 load_percent: 50,
             },

@@ -6,7 +6,7 @@
 //!                            └── survey: newest of each key ─────┘
 //!      └──── sieve ─► output, some segments at a time ───────────┘
 //! ```
-//! The owner of a log hands out a [`Cleaning`] and goes on. Any thread turns it into [`Replacement`]s, which the owner puts in
+//! The owner of a log hands out a [`CleaningPass`] and goes on. Any thread turns it into [`SegmentReplacement`]s, which the owner puts in
 //! place, oldest first: a tombstone goes only after the values before it. Must not: change the log itself, or sleep.
 
 mod keys;
@@ -19,236 +19,246 @@ mod walk;
 
 use wire::batch::HEADER_SIZE;
 
-use self::output::Output;
-use self::sieve::{Carried, Fate, Place, Sieve, Sifted};
-use self::survey::Survey;
-use self::transactions::Transactions;
-use self::walk::{Pace, Walk};
-use crate::errors::{CleaningStop, LogFault};
-use crate::files::{CLEANED, remove_if_there};
+use self::output::SegmentWriter;
+use self::sieve::{BatchFilter, BatchPosition, BatchRetention, FilterResult, FilterState};
+use self::survey::OffsetMapResult;
+use self::transactions::CleanedTransactions;
+use self::walk::{SegmentReader, Throttler};
+use crate::errors::{CleaningError, LogFault};
+use crate::files::{CLEANED, remove_if_exists};
 
-pub use self::keys::KeyRoom;
-pub(crate) use self::order::Order;
-pub use self::order::{Cleaned, CleanerLimits, Tombstones};
-pub use self::output::Replacement;
-pub(crate) use self::walk::Source;
-pub use self::walk::{Pacer, Wanted};
+pub use self::keys::OffsetMapSize;
+pub(crate) use self::order::CleaningPlan;
+pub use self::order::{CleanerLimits, CleanerStats, TombstonePolicy};
+pub use self::output::SegmentReplacement;
+pub(crate) use self::walk::SourceSegment;
+pub use self::walk::{CancelToken, ThrottleFn};
 
 /// The owner renames the files of so many segments at most before it appends again.
-const REPLACED_TOGETHER: usize = 32;
+const MAX_SEGMENTS_PER_GROUP: usize = 32;
 
 /// One round of compaction of one log.
-pub struct Cleaning {
-    order: Order,
-    survey: Option<Survey>,
-    carried: Carried,
+#[doc(alias = "Cleaner")]
+pub struct CleaningPass {
+    plan: CleaningPlan,
+    key_map: Option<OffsetMapResult>,
+    state: FilterState,
     /// The first source that was not gone through.
-    next: usize,
-    done: Cleaned,
+    next_source: usize,
+    stats: CleanerStats,
 }
 
 /// How far a cleaning has come.
 #[derive(Debug)]
-pub enum Progress {
+pub enum CleaningProgress {
     /// The log must have this before the cleaning goes on.
-    Replace(Replacement),
-    /// It is over. Give it to [`crate::Log::cleaned`].
-    Done(Cleaned),
+    Replace(SegmentReplacement),
+    /// It is over. Give it to [`crate::Log::finish_cleaning`].
+    Done(CleanerStats),
 }
 
-impl std::fmt::Debug for Cleaning {
+impl std::fmt::Debug for CleaningPass {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Cleaning")
-            .field("dir", &self.order.dir)
-            .field("dirty", &self.order.dirty)
+        f.debug_struct("CleaningPass")
+            .field("dir", &self.plan.dir)
+            .field("dirty", &self.plan.dirty)
             .finish_non_exhaustive()
     }
 }
 
-impl Cleaning {
-    pub(crate) fn new(order: Order) -> Cleaning {
-        Cleaning {
-            carried: Carried {
-                transactions: Transactions::of(order.segments.clone()),
-                horizon: None,
+impl CleaningPass {
+    pub(crate) fn new(plan: CleaningPlan) -> CleaningPass {
+        CleaningPass {
+            state: FilterState {
+                transactions: CleanedTransactions::new(plan.segments.clone()),
+                delete_horizon: None,
             },
-            order,
-            survey: None,
-            next: 0,
-            done: Cleaned::default(),
+            plan,
+            key_map: None,
+            next_source: 0,
+            stats: CleanerStats::default(),
         }
     }
 
     /// Whether the log still wants it.
-    pub fn wanted(&self) -> &Wanted {
-        &self.order.wanted
+    pub fn cancel_token(&self) -> &CancelToken {
+        &self.plan.cancel_token
     }
 
     /// Works until there is something for the log. Blocks as long as the disk and `pacer` take; may run on any thread.
     ///
     /// # Errors
     /// Why it cannot go on. The log is whole, with what was replaced so far.
-    pub fn advance(&mut self, pacer: Pacer<'_>) -> Result<Progress, CleaningStop> {
-        let mut pace = Pace::new(pacer, &self.order.wanted, self.order.limits.buffer_bytes.max(1));
-        let progress = self.work(&mut pace);
-        self.done.read_bytes += pace.read_bytes;
+    pub fn advance(&mut self, throttle: ThrottleFn<'_>) -> Result<CleaningProgress, CleaningError> {
+        let mut throttler = Throttler::new(
+            throttle,
+            &self.plan.cancel_token,
+            self.plan.limits.buffer_bytes.max(1),
+        );
+        let progress = self.next_replacement(&mut throttler);
+        self.stats.read_bytes += throttler.read_bytes;
         // Files that the owner took away meanwhile are no fault of the disk.
-        pace.tell()?;
+        throttler.report()?;
         Ok(match progress? {
-            Some(replacement) => Progress::Replace(replacement),
-            None => Progress::Done(self.done),
+            Some(replacement) => CleaningProgress::Replace(replacement),
+            None => CleaningProgress::Done(self.stats),
         })
     }
 
-    fn work(&mut self, pace: &mut Pace<'_>) -> Result<Option<Replacement>, CleaningStop> {
-        let survey = match self.survey.take() {
-            Some(survey) => survey,
+    fn next_replacement(
+        &mut self,
+        throttler: &mut Throttler<'_>,
+    ) -> Result<Option<SegmentReplacement>, CleaningError> {
+        let key_map = match self.key_map.take() {
+            Some(key_map) => key_map,
             None => {
-                pace.tell()?;
+                throttler.report()?;
                 self.remove_leftovers()?;
-                Survey::of(&self.order, pace)?
+                OffsetMapResult::build(&self.plan, throttler)?
             }
         };
         let mut replacement = None;
-        while replacement.is_none() && self.source(&survey).is_some() {
-            replacement = self.some_segments(&survey, pace)?;
+        while replacement.is_none() && self.current_source(&key_map).is_some() {
+            replacement = self.clean_segment_group(&key_map, throttler)?;
         }
-        self.done.upto = survey.noted.end;
-        self.done.horizon = self.carried.horizon;
-        self.done.keys = survey.newest.count();
-        self.done.utilization_percent = survey.newest.utilization_percent();
-        self.survey = Some(survey);
+        self.stats.end_offset = key_map.mapped.end;
+        self.stats.delete_horizon = self.state.delete_horizon;
+        self.stats.keys = key_map.latest.count();
+        self.stats.utilization_percent = key_map.latest.utilization_percent();
+        self.key_map = Some(key_map);
         Ok(replacement)
     }
 
     /// One such file would make a start undo a later replacement, whose old segments may be gone by then (L-18).
     fn remove_leftovers(&self) -> Result<(), LogFault> {
-        let Order { host, dir, .. } = &self.order;
+        let CleaningPlan { host, dir, .. } = &self.plan;
         let entries = host.disk.list(dir).map_err(LogFault::io("list", dir))?;
-        let mut left = entries.iter().filter(|entry| entry.name.ends_with(CLEANED));
-        left.try_for_each(|entry| remove_if_there(&*host.disk, &dir.join(&entry.name)))
+        let mut leftovers = entries.iter().filter(|entry| entry.name.ends_with(CLEANED));
+        leftovers.try_for_each(|entry| remove_if_exists(&*host.disk, &dir.join(&entry.name)))
     }
 
-    fn source(&self, survey: &Survey) -> Option<Source> {
-        let source = self.order.sources.get(self.next)?;
-        (source.segment.base < survey.noted.end).then(|| source.clone())
+    fn current_source(&self, key_map: &OffsetMapResult) -> Option<SourceSegment> {
+        let source = self.plan.sources.get(self.next_source)?;
+        (source.segment.base < key_map.mapped.end).then(|| source.clone())
     }
 
     /// Goes through segments until they have become one of a good size.
-    fn some_segments(
+    fn clean_segment_group(
         &mut self,
-        survey: &Survey,
-        pace: &mut Pace<'_>,
-    ) -> Result<Option<Replacement>, CleaningStop> {
-        let mut output: Option<Output> = None;
-        while let Some(source) = self.source(survey) {
+        key_map: &OffsetMapResult,
+        throttler: &mut Throttler<'_>,
+    ) -> Result<Option<SegmentReplacement>, CleaningError> {
+        let mut output: Option<SegmentWriter> = None;
+        while let Some(source) = self.current_source(key_map) {
             if let Some(output) = &output
-                && !self.may_join(output, &source)?
+                && !self.can_merge(output, &source)?
             {
                 break;
             }
-            self.next += 1;
-            self.done.before_bytes += u64::from(source.segment.size());
-            self.carried.transactions.enter(&source)?;
-            if self.is_large(source.segment.size().into()) && self.loses_nothing(survey, &source, pace)? {
-                self.done.after_bytes += u64::from(source.segment.size());
+            self.next_source += 1;
+            self.stats.before_bytes += u64::from(source.segment.size());
+            self.state.transactions.enter_segment(&source)?;
+            if self.is_large(source.segment.size().into()) && self.retains_all(key_map, &source, throttler)? {
+                self.stats.after_bytes += u64::from(source.segment.size());
                 break;
             }
             let output = match &mut output {
                 Some(output) => output,
-                None => output.insert(Output::new(&self.order, source.segment.base)?),
+                None => output.insert(SegmentWriter::new(&self.plan, source.segment.base)?),
             };
-            self.copy(survey, &source, output, pace)?;
+            self.clean_into(key_map, &source, output, throttler)?;
         }
         let Some(output) = output else {
             return Ok(None);
         };
-        self.done.after_bytes += output.size_bytes;
-        self.done.written_bytes += output.size_bytes;
-        output.finish(&self.order, pace)
+        self.stats.after_bytes += output.size_bytes;
+        self.stats.written_bytes += output.size_bytes;
+        output.finish(&self.plan, throttler)
     }
 
     fn is_large(&self, size_bytes: u64) -> bool {
-        u64::from(self.order.config.segment_bytes) <= size_bytes * 2
+        u64::from(self.plan.config.segment_bytes) <= size_bytes * 2
     }
 
     /// L-42; and where age deletes segments, old records must not live on beside young ones.
-    fn may_join(&self, output: &Output, source: &Source) -> Result<bool, LogFault> {
-        let config = &self.order.config;
-        let has_room = !self.is_large(output.size_bytes)
-            && output.old.len() < REPLACED_TOGETHER
+    fn can_merge(&self, output: &SegmentWriter, source: &SourceSegment) -> Result<bool, LogFault> {
+        let config = &self.plan.config;
+        let fits = !self.is_large(output.size_bytes)
+            && output.old.len() < MAX_SEGMENTS_PER_GROUP
             && source.end.0 - output.segment().base.0 <= i64::from(i32::MAX)
-            && output.segment().lookups().offsets.count() * 12 * 2 < config.segment_index_bytes as usize;
-        let ages = config.cleanup.deletes() && config.retention_ms.is_some();
-        Ok(match output.first_time.filter(|_| has_room && ages) {
-            Some(first) => source.segment.last_time()?.abs_diff(first) <= config.segment_ms,
-            None => has_room,
-        })
+            && output.segment().indexes().offsets.count() * 12 * 2 < config.segment_index_bytes as usize;
+        let has_time_retention = config.cleanup.deletes() && config.retention_ms.is_some();
+        Ok(
+            match output.first_timestamp.filter(|_| fits && has_time_retention) {
+                Some(first) => source.segment.largest_timestamp()?.abs_diff(first) <= config.segment_ms,
+                None => fits,
+            },
+        )
     }
 
     /// Looks until something would change. Most of a large log that was cleaned before is only read.
-    fn loses_nothing(
+    fn retains_all(
         &mut self,
-        survey: &Survey,
-        source: &Source,
-        pace: &mut Pace<'_>,
-    ) -> Result<bool, CleaningStop> {
-        let mut carried = self.carried.clone();
-        let mut sieve = Sieve {
-            order: &self.order,
-            survey,
-            carried: &mut carried,
+        key_map: &OffsetMapResult,
+        source: &SourceSegment,
+        throttler: &mut Throttler<'_>,
+    ) -> Result<bool, CleaningError> {
+        let mut state = self.state.clone();
+        let mut batch_filter = BatchFilter {
+            plan: &self.plan,
+            key_map,
+            state: &mut state,
         };
-        let mut walk = Walk::new(source, pace)?;
-        while let Some(batch) = walk.next(pace)? {
-            let sifted = sieve.sift(&batch, place(&self.order, source, &walk));
-            if sifted.map_err(|error| walk.flawed(error))?.fate != Fate::Stays {
+        let mut reader = SegmentReader::new(source, throttler)?;
+        while let Some(batch) = reader.next_batch(throttler)? {
+            let filtered = batch_filter.filter_batch(&batch, batch_position(&self.plan, source, &reader));
+            if filtered.map_err(|error| reader.batch_error(error))?.retention != BatchRetention::Retain {
                 return Ok(false);
             }
         }
-        self.carried = carried;
+        self.state = state;
         Ok(true)
     }
 
-    fn copy(
+    fn clean_into(
         &mut self,
-        survey: &Survey,
-        source: &Source,
-        output: &mut Output,
-        pace: &mut Pace<'_>,
-    ) -> Result<(), CleaningStop> {
-        let (order, carried) = (&self.order, &mut self.carried);
-        let mut sieve = Sieve {
-            order,
-            survey,
-            carried,
-        };
+        key_map: &OffsetMapResult,
+        source: &SourceSegment,
+        output: &mut SegmentWriter,
+        throttler: &mut Throttler<'_>,
+    ) -> Result<(), CleaningError> {
+        let (plan, state) = (&self.plan, &mut self.state);
+        let mut batch_filter = BatchFilter { plan, key_map, state };
         output.old.push(source.clone());
-        let mut walk = Walk::new(source, pace)?;
-        while let Some(batch) = walk.next(pace)? {
-            let sifted = sieve.sift(&batch, place(order, source, &walk));
-            let Sifted { fate, aborted } = sifted.map_err(|error| walk.flawed(error))?;
-            output.is_changed |= fate != Fate::Stays;
-            match &fate {
-                Fate::Stays => output.append(order, &batch.header, &batch.bytes[HEADER_SIZE..], pace)?,
-                Fate::Becomes(thinned) => output.append(order, &thinned.header, &thinned.records, pace)?,
-                Fate::Goes => continue,
+        let mut reader = SegmentReader::new(source, throttler)?;
+        while let Some(batch) = reader.next_batch(throttler)? {
+            let filtered = batch_filter.filter_batch(&batch, batch_position(plan, source, &reader));
+            let FilterResult { retention, aborted } = filtered.map_err(|error| reader.batch_error(error))?;
+            output.is_changed |= retention != BatchRetention::Retain;
+            match &retention {
+                BatchRetention::Retain => {
+                    output.append(plan, &batch.header, &batch.bytes[HEADER_SIZE..], throttler)?
+                }
+                BatchRetention::Rewrite(rewritten) => {
+                    output.append(plan, &rewritten.header, &rewritten.records, throttler)?
+                }
+                BatchRetention::Delete => continue,
             }
             if let Some(entry) = aborted {
-                output.aborted(entry)?;
+                output.append_aborted_txn(entry)?;
             }
         }
         Ok(())
     }
 }
 
-fn place(order: &Order, source: &Source, walk: &Walk<'_>) -> Place {
+fn batch_position(plan: &CleaningPlan, source: &SourceSegment, reader: &SegmentReader<'_>) -> BatchPosition {
     let is_last_with_batches = || {
-        let mut filled = order.sources.iter().filter(|source| 0 < source.segment.size());
-        filled.next_back().is_some_and(|last| last.end == source.end)
+        let mut non_empty = plan.sources.iter().filter(|source| 0 < source.segment.size());
+        non_empty.next_back().is_some_and(|last| last.end == source.end)
     };
-    match walk.is_over() && is_last_with_batches() {
-        true => Place::Last,
-        false => Place::Within,
+    match reader.is_at_end() && is_last_with_batches() {
+        true => BatchPosition::Last,
+        false => BatchPosition::Inner,
     }
 }

@@ -8,40 +8,40 @@ use std::sync::Arc;
 use host::{File, WallMs};
 use wire::batch::BatchHeader;
 
-use super::order::Order;
-use super::walk::{Pace, Source, Wanted};
-use crate::errors::{CleaningStop, LogFault};
-use crate::files::{CLEANED, LogHost, remove_if_there, with_ending};
-use crate::segment::{AbortedEntry, Segment};
+use super::order::CleaningPlan;
+use super::walk::{CancelToken, SourceSegment, Throttler};
+use crate::errors::{CleaningError, LogFault};
+use crate::files::{CLEANED, LogHost, remove_if_exists, with_suffix};
+use crate::segment::{AbortedTxn, Segment};
 use ids::Offset;
 
 /// The disk is told to write after so much: a sync of a whole segment at once would hold up everybody else's.
-const WRITTEN_BACK_BYTES: u64 = 4 << 20;
+const WRITEBACK_BYTES: u64 = 4 << 20;
 /// A cleaning leaves as much room on the disk as it has taken, up to this.
-const ROOM_LEFT_BYTES: u64 = 64 << 20;
+const RESERVED_DISK_BYTES: u64 = 64 << 20;
 /// One segment becomes no more than about so many, however much `segment.bytes` was lowered: all are open at a time.
-const PARTS_MAX: u32 = 16;
+const MAX_OUTPUT_SEGMENTS: u32 = 16;
 
-/// Segments that are whole and durable, and those that they are to replace. Give it to [`crate::Log::replace`].
+/// Segments that are whole and durable, and those that they are to replace. Give it to [`crate::Log::replace_segments`].
 #[derive(Debug)]
 #[must_use = "nothing is cleaned until the log has it"]
-pub struct Replacement {
-    pub(crate) old: Vec<Source>,
+pub struct SegmentReplacement {
+    pub(crate) old: Vec<SourceSegment>,
     /// As they will be called, with their files open.
     pub(crate) new: Vec<Arc<Segment>>,
-    pub(crate) wanted: Wanted,
-    pub(crate) files: Unclaimed,
+    pub(crate) cancel_token: CancelToken,
+    pub(crate) files: TempFiles,
 }
 
 /// Files that go unless somebody takes them.
 #[derive(Debug)]
-pub(crate) struct Unclaimed {
+pub(crate) struct TempFiles {
     host: LogHost,
     paths: Vec<PathBuf>,
 }
 
-impl Unclaimed {
-    pub(crate) fn claim(&mut self) {
+impl TempFiles {
+    pub(crate) fn keep(&mut self) {
         self.paths.clear();
     }
 
@@ -49,11 +49,11 @@ impl Unclaimed {
         let disk = &*self.host.disk;
         self.paths
             .drain(..)
-            .try_for_each(|path| remove_if_there(disk, &path))
+            .try_for_each(|path| remove_if_exists(disk, &path))
     }
 }
 
-impl Drop for Unclaimed {
+impl Drop for TempFiles {
     fn drop(&mut self) {
         // What stays goes before the next cleaning, or at the next start.
         drop(self.remove());
@@ -61,37 +61,37 @@ impl Drop for Unclaimed {
 }
 
 /// What some segments that follow each other become.
-pub(super) struct Output {
-    pub old: Vec<Source>,
+pub(super) struct SegmentWriter {
+    pub old: Vec<SourceSegment>,
     /// The last one is being written.
     new: Vec<Segment>,
     buffer: Vec<u8>,
-    since_index: u32,
+    bytes_since_index: u32,
     written_back: u64,
     pub size_bytes: u64,
     /// The time of the first batch that has one.
-    pub first_time: Option<i64>,
+    pub first_timestamp: Option<i64>,
     pub is_changed: bool,
-    files: Unclaimed,
+    files: TempFiles,
 }
 
-impl Output {
-    pub(super) fn new(order: &Order, base: Offset) -> Result<Output, LogFault> {
-        let mut output = Output {
+impl SegmentWriter {
+    pub(super) fn new(plan: &CleaningPlan, base: Offset) -> Result<SegmentWriter, LogFault> {
+        let mut output = SegmentWriter {
             old: Vec::new(),
             new: Vec::new(),
             buffer: Vec::new(),
-            since_index: 0,
+            bytes_since_index: 0,
             written_back: 0,
             size_bytes: 0,
-            first_time: None,
+            first_timestamp: None,
             is_changed: false,
-            files: Unclaimed {
-                host: order.host.clone(),
+            files: TempFiles {
+                host: plan.host.clone(),
                 paths: Vec::new(),
             },
         };
-        output.begin_segment(order, base)?;
+        output.start_segment(plan, base)?;
         Ok(output)
     }
 
@@ -100,111 +100,111 @@ impl Output {
         self.new.last().expect("it is begun with one")
     }
 
-    fn begin_segment(&mut self, order: &Order, base: Offset) -> Result<(), LogFault> {
-        let paths = Segment::paths(&order.dir, base);
+    fn start_segment(&mut self, plan: &CleaningPlan, base: Offset) -> Result<(), LogFault> {
+        let paths = Segment::paths(&plan.dir, base);
         self.files
             .paths
-            .extend(paths.iter().map(|path| with_ending(path, CLEANED)));
+            .extend(paths.iter().map(|path| with_suffix(path, CLEANED)));
         self.new
-            .push(Segment::cleaned(&order.host.disk, &order.dir, base)?);
-        (self.since_index, self.written_back) = (0, 0);
+            .push(Segment::create_cleaned(&plan.host.disk, &plan.dir, base)?);
+        (self.bytes_since_index, self.written_back) = (0, 0);
         Ok(())
     }
 
     pub(super) fn append(
         &mut self,
-        order: &Order,
+        plan: &CleaningPlan,
         header: &BatchHeader,
         records: &[u8],
-        pace: &mut Pace<'_>,
-    ) -> Result<(), CleaningStop> {
-        if !self.fits(order, header) {
-            self.write(order, pace)?;
+        throttler: &mut Throttler<'_>,
+    ) -> Result<(), CleaningError> {
+        if !self.fits(plan, header) {
+            self.flush(plan, throttler)?;
             self.is_changed = true;
-            self.begin_segment(order, Offset(header.base_offset))?;
+            self.start_segment(plan, Offset(header.base_offset))?;
         }
         let segment = self.new.last().expect("it is begun with one");
-        let interval = order.config.index_interval_bytes;
-        segment.note(header, segment.size(), &mut self.since_index, interval)?;
+        let interval = plan.config.index_interval_bytes;
+        segment.index_batch(header, segment.size(), &mut self.bytes_since_index, interval)?;
         self.buffer.extend_from_slice(&header.to_bytes());
         self.buffer.extend_from_slice(records);
         self.size_bytes += header.size() as u64;
-        self.first_time = self
-            .first_time
+        self.first_timestamp = self
+            .first_timestamp
             .or(Some(header.max_timestamp).filter(|time| 0 <= *time));
-        match self.buffer.len() < pace.buffer_bytes as usize {
+        match self.buffer.len() < throttler.buffer_bytes as usize {
             true => Ok(()),
-            false => self.write(order, pace),
+            false => self.flush(plan, throttler),
         }
     }
 
     /// Batches may grow when they are compressed again, and offsets may be far apart (BC-096).
-    fn fits(&self, order: &Order, header: &BatchHeader) -> bool {
+    fn fits(&self, plan: &CleaningPlan, header: &BatchHeader) -> bool {
         let segment = self.segment();
         let source_bytes = self.old.last().map_or(0, |source| source.segment.size());
-        let limit = order.config.segment_bytes.max(source_bytes / PARTS_MAX);
+        let limit = plan.config.segment_bytes.max(source_bytes / MAX_OUTPUT_SEGMENTS);
         let is_full =
             0 < segment.size() && u64::from(limit) < u64::from(segment.size()) + header.size() as u64;
         !is_full && header.last_offset() - segment.base.0 <= i64::from(i32::MAX)
     }
 
     /// The marker that was appended last aborts this transaction.
-    pub(super) fn aborted(&self, entry: AbortedEntry) -> Result<(), LogFault> {
-        self.segment().aborted.append(entry)
+    pub(super) fn append_aborted_txn(&self, entry: AbortedTxn) -> Result<(), LogFault> {
+        self.segment().txn_index.append(entry)
     }
 
-    fn write(&mut self, order: &Order, pace: &mut Pace<'_>) -> Result<(), CleaningStop> {
+    fn flush(&mut self, plan: &CleaningPlan, throttler: &mut Throttler<'_>) -> Result<(), CleaningError> {
         let segment = self.new.last().expect("it is begun with one");
         let (file, path, end) = (segment.log.get()?, segment.log.path(), u64::from(segment.size()));
-        let free = order.host.disk.free_bytes(&order.dir);
-        let needed = self.buffer.len() as u64 + self.size_bytes.min(ROOM_LEFT_BYTES);
-        if free.map_err(LogFault::io("look at", &order.dir))? < needed {
-            return Err(CleaningStop::NoRoom);
+        let free = plan.host.disk.free_bytes(&plan.dir);
+        let needed = self.buffer.len() as u64 + self.size_bytes.min(RESERVED_DISK_BYTES);
+        if free.map_err(LogFault::io("look at", &plan.dir))? < needed {
+            return Err(CleaningError::DiskFull);
         }
         file.write_at(&self.buffer, end - self.buffer.len() as u64)
             .map_err(LogFault::io("write to", path))?;
-        if WRITTEN_BACK_BYTES <= end - self.written_back {
+        if WRITEBACK_BYTES <= end - self.written_back {
             file.start_writeback(self.written_back, end - self.written_back);
             self.written_back = end;
         }
         let written = self.buffer.len();
         self.buffer.clear();
-        pace.moved(written)
+        throttler.record_bytes(written)
     }
 
     /// Makes it durable; nothing where it would only replace a segment by itself.
     pub(super) fn finish(
         mut self,
-        order: &Order,
-        pace: &mut Pace<'_>,
-    ) -> Result<Option<Replacement>, CleaningStop> {
+        plan: &CleaningPlan,
+        throttler: &mut Throttler<'_>,
+    ) -> Result<Option<SegmentReplacement>, CleaningError> {
         if !self.is_changed && self.old.len() == 1 {
             self.files.remove()?;
             return Ok(None);
         }
-        self.write(order, pace)?;
+        self.flush(plan, throttler)?;
         // Retention goes by it where records have no time.
         let last = &self.old.last().expect("it is made of a segment").segment.log;
         let modified = last
-            .peek()?
+            .get_uncached()?
             .modified()
             .map_err(LogFault::io("look at", last.path()))?;
         let mut new = Vec::new();
         for segment in &self.new {
             segment.unload()?;
-            save(&segment.unsynced()?, modified, segment.log.path())?;
-            new.push(Arc::new(segment.as_it_will_be(&order.host.disk, &order.dir)?));
+            sync_files(&segment.take_unsynced_files()?, modified, segment.log.path())?;
+            new.push(Arc::new(segment.with_final_names(&plan.host.disk, &plan.dir)?));
         }
-        Ok(Some(Replacement {
+        Ok(Some(SegmentReplacement {
             old: self.old,
             new,
-            wanted: order.wanted.clone(),
+            cancel_token: plan.cancel_token.clone(),
             files: self.files,
         }))
     }
 }
 
-fn save(files: &[Arc<dyn File>], modified: WallMs, path: &Path) -> Result<(), LogFault> {
+fn sync_files(files: &[Arc<dyn File>], modified: WallMs, path: &Path) -> Result<(), LogFault> {
     for file in files {
         file.set_modified(modified)
             .map_err(LogFault::io("set the time of", path))?;

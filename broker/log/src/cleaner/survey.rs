@@ -6,90 +6,90 @@ use std::ops::Range;
 
 use wire::batch::{Batch, BatchError};
 
-use super::keys::{Keys, Newest, Print};
-use super::order::Order;
-use super::transactions::Transactions;
-use super::walk::{Pace, Walk, each_record};
-use crate::errors::CleaningStop;
+use super::keys::{KeyHash, LatestOffsets, OffsetMap};
+use super::order::CleaningPlan;
+use super::transactions::CleanedTransactions;
+use super::walk::{SegmentReader, Throttler, for_each_record};
+use crate::errors::CleaningError;
 use ids::Offset;
 
 /// Keys are looked up so many at a time: the processor then waits for their slots side by side.
-const NOTED_TOGETHER: usize = 256;
+const PUT_BATCH_SIZE: usize = 256;
 
 /// What the first walk found.
-pub(super) struct Survey {
-    pub newest: Newest,
+pub(super) struct OffsetMapResult {
+    pub latest: LatestOffsets,
     /// Every record in here was noted. It ends early where the keys had no more room.
-    pub noted: Range<Offset>,
+    pub mapped: Range<Offset>,
 }
 
-impl Survey {
-    pub(super) fn of(order: &Order, pace: &mut Pace<'_>) -> Result<Survey, CleaningStop> {
+impl OffsetMapResult {
+    pub(super) fn build(
+        plan: &CleaningPlan,
+        throttler: &mut Throttler<'_>,
+    ) -> Result<OffsetMapResult, CleaningError> {
         let mut secret = [0; 16];
-        order.host.entropy.fill(&mut secret);
-        let mut noting = Noting {
-            keys: Keys::new(order.limits.keys, secret),
-            waiting: Vec::with_capacity(NOTED_TOGETHER),
+        plan.host.entropy.fill(&mut secret);
+        let mut builder = OffsetMapBuilder {
+            map: OffsetMap::new(plan.limits.offset_map, secret),
+            pending: Vec::with_capacity(PUT_BATCH_SIZE),
             full_at: None,
         };
-        let mut transactions = Transactions::of(order.segments.clone());
-        let dirty = order
-            .sources
-            .iter()
-            .filter(|source| order.dirty.start < source.end);
+        let mut transactions = CleanedTransactions::new(plan.segments.clone());
+        let dirty = plan.sources.iter().filter(|source| plan.dirty.start < source.end);
         'sources: for source in dirty {
-            transactions.enter(source)?;
-            let mut walk = Walk::new(source, pace)?;
-            while let Some(batch) = walk.next(pace)? {
-                if batch.header.last_offset() < order.dirty.start.0 {
+            transactions.enter_segment(source)?;
+            let mut reader = SegmentReader::new(source, throttler)?;
+            while let Some(batch) = reader.next_batch(throttler)? {
+                if batch.header.last_offset() < plan.dirty.start.0 {
                     continue;
                 }
-                batch.check().map_err(|error| walk.flawed(error))?;
+                batch.check().map_err(|error| reader.batch_error(error))?;
                 if batch.header.attributes.is_control() {
-                    transactions.ended(&batch.header);
+                    transactions.on_control_batch(&batch.header);
                 } else if !transactions.is_aborted(&batch.header) {
-                    noting.batch(&batch, order).map_err(|error| walk.flawed(error))?;
+                    builder
+                        .add_batch(&batch, plan)
+                        .map_err(|error| reader.batch_error(error))?;
                 }
-                if noting.full_at.is_some() {
+                if builder.full_at.is_some() {
                     break 'sources;
                 }
             }
         }
-        noting.catch_up();
-        if noting.full_at == Some(order.dirty.start) {
-            return Err(CleaningStop::TooManyKeys {
-                at: order.dirty.start,
-            });
+        builder.flush();
+        if builder.full_at == Some(plan.dirty.start) {
+            return Err(CleaningError::TooManyKeys { at: plan.dirty.start });
         }
-        Ok(Survey {
-            newest: noting.keys.finish(),
-            noted: order.dirty.start..noting.full_at.unwrap_or(order.dirty.end),
+        Ok(OffsetMapResult {
+            latest: builder.map.finish(),
+            mapped: plan.dirty.start..builder.full_at.unwrap_or(plan.dirty.end),
         })
     }
 }
 
-struct Noting {
-    keys: Keys,
-    waiting: Vec<(Print, Offset)>,
+struct OffsetMapBuilder {
+    map: OffsetMap,
+    pending: Vec<(KeyHash, Offset)>,
     /// The first record that had no room.
     full_at: Option<Offset>,
 }
 
-impl Noting {
-    fn batch(&mut self, batch: &Batch, order: &Order) -> Result<(), BatchError> {
-        each_record(batch, order.limits.record_bytes_max(), |offset, record, _| {
-            if let Some(key) = record.key.filter(|_| order.dirty.start <= offset) {
-                self.waiting.push((self.keys.print(key), offset));
+impl OffsetMapBuilder {
+    fn add_batch(&mut self, batch: &Batch, plan: &CleaningPlan) -> Result<(), BatchError> {
+        for_each_record(batch, plan.limits.max_record_bytes(), |offset, record, _| {
+            if let Some(key) = record.key.filter(|_| plan.dirty.start <= offset) {
+                self.pending.push((self.map.hash_key(key), offset));
             }
-            if self.waiting.len() == NOTED_TOGETHER {
-                self.catch_up();
+            if self.pending.len() == PUT_BATCH_SIZE {
+                self.flush();
             }
         })
     }
 
-    fn catch_up(&mut self) {
-        for (key, offset) in self.waiting.drain(..) {
-            if self.full_at.is_none() && self.keys.note(key, offset).is_err() {
+    fn flush(&mut self) {
+        for (key, offset) in self.pending.drain(..) {
+            if self.full_at.is_none() && self.map.put(key, offset).is_err() {
                 self.full_at = Some(offset);
             }
         }

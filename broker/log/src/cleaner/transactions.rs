@@ -7,66 +7,67 @@ use std::sync::Arc;
 
 use wire::batch::BatchHeader;
 
-use super::walk::Source;
+use super::walk::SourceSegment;
 use crate::errors::LogFault;
-use crate::segment::{AbortedEntry, Segment};
+use crate::segment::{AbortedTxn, Segment};
 use ids::{Offset, ProducerId};
 
 /// What became of the batches of a transaction in this walk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Batches {
+pub(super) enum TxnBatches {
     /// There were none any more.
-    NoneMet,
+    NoneSeen,
     /// They went.
-    AllGone,
+    AllDeleted,
     /// One stays, if only as a header.
-    SomeStay,
+    SomeRetained,
 }
 
 /// A transaction at its marker.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ended {
-    pub batches: Batches,
-    pub aborted: Option<AbortedEntry>,
+pub(super) struct EndedTxn {
+    pub batches: TxnBatches,
+    pub aborted: Option<AbortedTxn>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Transactions {
+#[doc(alias = "CleanedTransactionMetadata")]
+pub(super) struct CleanedTransactions {
     /// All of the log: a marker may stand far behind what is cleaned.
     segments: Arc<[Arc<Segment>]>,
     /// How many of their indexes were read.
-    read: usize,
+    indexes_read: usize,
     /// Every transaction that begins before this is decided in them.
-    known_before: Offset,
-    aborted: BTreeMap<ProducerId, VecDeque<AbortedEntry>>,
-    open: BTreeMap<ProducerId, Batches>,
+    loaded_upto: Offset,
+    aborted: BTreeMap<ProducerId, VecDeque<AbortedTxn>>,
+    open: BTreeMap<ProducerId, TxnBatches>,
 }
 
-impl Transactions {
-    pub(super) fn of(segments: Arc<[Arc<Segment>]>) -> Transactions {
-        Transactions {
+impl CleanedTransactions {
+    pub(super) fn new(segments: Arc<[Arc<Segment>]>) -> CleanedTransactions {
+        CleanedTransactions {
             segments,
-            read: 0,
-            known_before: Offset::ZERO,
+            indexes_read: 0,
+            loaded_upto: Offset::ZERO,
             aborted: BTreeMap::new(),
             open: BTreeMap::new(),
         }
     }
 
     /// The walk comes to this segment, which still has its files.
-    pub(super) fn enter(&mut self, source: &Source) -> Result<(), LogFault> {
-        while let Some(segment) = self.segments.get(self.read)
-            && (segment.base < source.end || self.known_before < source.end)
+    pub(super) fn enter_segment(&mut self, source: &SourceSegment) -> Result<(), LogFault> {
+        while let Some(segment) = self.segments.get(self.indexes_read)
+            && (segment.base < source.end || self.loaded_upto < source.end)
         {
-            self.read += 1;
+            self.indexes_read += 1;
             if segment.base < source.segment.base {
                 continue;
             }
-            for entry in segment.aborted.entries()? {
-                self.known_before = self.known_before.max(entry.last_stable);
+            for entry in segment.txn_index.entries()? {
+                self.loaded_upto = self.loaded_upto.max(entry.last_stable);
                 self.aborted.entry(entry.producer).or_default().push_back(entry);
             }
-            segment.aborted.release();
+            segment.txn_index.release();
         }
         Ok(())
     }
@@ -78,39 +79,39 @@ impl Transactions {
             .is_transactional()
             .then(|| self.next_aborted(header));
         next.flatten()
-            .is_some_and(|entry| entry.first.0 <= header.last_offset())
+            .is_some_and(|entry| entry.first_offset.0 <= header.last_offset())
     }
 
     /// A batch of records was met.
-    pub(super) fn met(&mut self, header: &BatchHeader, became: Batches) {
+    pub(super) fn on_data_batch(&mut self, header: &BatchHeader, outcome: TxnBatches) {
         if header.attributes.is_transactional() {
-            let so_far = self.open.entry(ProducerId(header.producer_id)).or_insert(became);
-            *so_far = became.max(*so_far);
+            let so_far = self.open.entry(ProducerId(header.producer_id)).or_insert(outcome);
+            *so_far = outcome.max(*so_far);
         }
     }
 
     /// A marker was met.
-    pub(super) fn ended(&mut self, marker: &BatchHeader) -> Ended {
+    pub(super) fn on_control_batch(&mut self, marker: &BatchHeader) -> EndedTxn {
         let producer = ProducerId(marker.producer_id);
         let aborted = self.next_aborted(marker);
-        let aborted = aborted.filter(|entry| entry.last.0 == marker.base_offset);
+        let aborted = aborted.filter(|entry| entry.last_offset.0 == marker.base_offset);
         if let Some(entries) = self.aborted.get_mut(&producer) {
             entries.pop_front_if(|entry| Some(*entry) == aborted);
             if entries.is_empty() {
                 self.aborted.remove(&producer);
             }
         }
-        Ended {
-            batches: self.open.remove(&producer).unwrap_or(Batches::NoneMet),
+        EndedTxn {
+            batches: self.open.remove(&producer).unwrap_or(TxnBatches::NoneSeen),
             aborted,
         }
     }
 
     /// The first aborted transaction of a batch's producer that does not end before the batch.
-    fn next_aborted(&mut self, header: &BatchHeader) -> Option<AbortedEntry> {
+    fn next_aborted(&mut self, header: &BatchHeader) -> Option<AbortedTxn> {
         let entries = self.aborted.get_mut(&ProducerId(header.producer_id))?;
         while entries
-            .pop_front_if(|entry| entry.last.0 < header.base_offset)
+            .pop_front_if(|entry| entry.last_offset.0 < header.base_offset)
             .is_some()
         {}
         entries.front().copied()

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::errors::LogFault;
-use crate::files::{LogHost, read_if_there};
+use crate::files::{LogHost, read_if_exists};
 use ids::DirectoryId;
 use ids::meta_properties::MetaProperties;
 
@@ -39,32 +39,32 @@ pub enum LogDirError {
         path: PathBuf,
     },
     /// It belongs to another cluster.
-    #[error("{} belongs to cluster {held}, not to {given}", path.display())]
-    OtherCluster {
+    #[error("{} belongs to cluster {stored}, not to {expected}", path.display())]
+    ClusterIdMismatch {
         /// The directory.
         path: PathBuf,
         /// Whose it is.
-        held: String,
+        stored: String,
         /// Who asked.
-        given: String,
+        expected: String,
     },
     /// It belongs to another node.
-    #[error("{} belongs to node {held}, not to {given}", path.display())]
-    OtherNode {
+    #[error("{} belongs to node {stored}, not to {expected}", path.display())]
+    NodeIdMismatch {
         /// The directory.
         path: PathBuf,
         /// Whose it is.
-        held: i32,
+        stored: i32,
         /// Who asked.
-        given: i32,
+        expected: i32,
     },
     /// Its `meta.properties` cannot be understood.
-    #[error("{}: {what}", path.display())]
-    UnreadableIdentity {
+    #[error("{}: {reason}", path.display())]
+    InvalidMetaProperties {
         /// The file.
         path: PathBuf,
         /// What is wrong with it.
-        what: String,
+        reason: String,
     },
     /// The machine failed.
     #[error(transparent)]
@@ -74,40 +74,44 @@ pub enum LogDirError {
 /// What the directory says; `None` if it says nothing yet.
 pub(super) fn read(host: &LogHost, path: &Path) -> Result<Option<DirIdentity>, LogDirError> {
     let file = path.join(META_PROPERTIES);
-    let Some(bytes) = read_if_there(host, &file)? else {
+    let Some(bytes) = read_if_exists(host, &file)? else {
         return Ok(None);
     };
-    let unreadable = |what| LogDirError::UnreadableIdentity {
+    let invalid = |reason| LogDirError::InvalidMetaProperties {
         path: file.clone(),
-        what,
+        reason,
     };
-    let text = host::decode_text(&bytes).map_err(|error| unreadable(error.to_string()))?;
-    let meta = MetaProperties::parse(&text).map_err(|error| unreadable(error.to_string()))?;
+    let text = host::decode_text(&bytes).map_err(|error| invalid(error.to_string()))?;
+    let meta = MetaProperties::parse(&text).map_err(|error| invalid(error.to_string()))?;
     Ok(Some(DirIdentity {
         cluster_id: meta
             .cluster_id
-            .ok_or_else(|| unreadable("it has no cluster.id".to_owned()))?,
+            .ok_or_else(|| invalid("it has no cluster.id".to_owned()))?,
         node_id: meta.node_id,
         directory_id: meta.directory_id,
     }))
 }
 
 /// What it says, if `owner` may use it.
-pub(super) fn checked(path: &Path, meta: DirIdentity, owner: &DirOwner) -> Result<DirIdentity, LogDirError> {
+pub(super) fn verify_owner(
+    path: &Path,
+    meta: DirIdentity,
+    owner: &DirOwner,
+) -> Result<DirIdentity, LogDirError> {
     if meta.cluster_id != owner.cluster_id {
-        let (path, given) = (path.to_owned(), owner.cluster_id.clone());
-        return Err(LogDirError::OtherCluster {
+        let (path, expected) = (path.to_owned(), owner.cluster_id.clone());
+        return Err(LogDirError::ClusterIdMismatch {
             path,
-            held: meta.cluster_id,
-            given,
+            stored: meta.cluster_id,
+            expected,
         });
     }
     if meta.node_id != owner.node_id {
         let path = path.to_owned();
-        return Err(LogDirError::OtherNode {
+        return Err(LogDirError::NodeIdMismatch {
             path,
-            held: meta.node_id,
-            given: owner.node_id,
+            stored: meta.node_id,
+            expected: owner.node_id,
         });
     }
     Ok(meta)
@@ -115,7 +119,7 @@ pub(super) fn checked(path: &Path, meta: DirIdentity, owner: &DirOwner) -> Resul
 
 /// Gives it to `owner`, under an id that no other directory has, which is returned. So does a directory get its id that Kafka
 /// wrote before it gave them any.
-pub(super) fn new_identity(
+pub(super) fn create_identity(
     host: &LogHost,
     path: &Path,
     owner: &DirOwner,

@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 
 use host::{EntryKind, LockGuard};
 
-use self::identity::{checked, new_identity};
+use self::identity::{create_identity, verify_owner};
 use crate::checkpoint::{self, CleanShutdown};
 use crate::errors::LogFault;
-use crate::files::{LogHost, read_if_there, read_text};
-use crate::recovery::Opening;
+use crate::files::{LogHost, read_if_exists, read_text};
+use crate::recovery::OpenOptions;
 use crate::types::TopicPartition;
 use ids::{DirectoryId, Offset};
 
@@ -41,23 +41,23 @@ pub struct LogDir {
     recovery_points: BTreeMap<TopicPartition, Offset>,
     log_starts: BTreeMap<TopicPartition, Offset>,
     high_watermarks: BTreeMap<TopicPartition, Offset>,
-    cleaned: BTreeMap<TopicPartition, Offset>,
+    cleaner_offsets: BTreeMap<TopicPartition, Offset>,
     _lock: LockGuard,
 }
 
 const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 const LOG_STARTS: &str = "log-start-offset-checkpoint";
 const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
-const CLEANED: &str = "cleaner-offset-checkpoint";
+const CLEANER_OFFSETS: &str = "cleaner-offset-checkpoint";
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 const LOCK: &str = ".lock";
-const DELETED: &str = "-delete";
-const STRAY: &str = "-stray";
-const FUTURE: &str = "-future";
+const DELETE_SUFFIX: &str = "-delete";
+const STRAY_SUFFIX: &str = "-stray";
+const FUTURE_SUFFIX: &str = "-future";
 /// The topic in which Apache Kafka keeps the metadata of a cluster.
 const CLUSTER_METADATA: &str = "__cluster_metadata";
 /// A directory name with its suffix stays under what file systems allow.
-const NAME_BYTES_MAX: usize = 255;
+const MAX_NAME_BYTES: usize = 255;
 /// What makes such a name unique.
 const ID_DIGITS: usize = 32;
 
@@ -66,7 +66,7 @@ impl LogDir {
     ///
     /// # Errors
     /// `UnreadableIdentity`, faults of the disk.
-    pub fn identity(host: &LogHost, path: &Path) -> Result<Option<DirIdentity>, LogDirError> {
+    pub fn read_meta_properties(host: &LogHost, path: &Path) -> Result<Option<DirIdentity>, LogDirError> {
         identity::read(host, path)
     }
 
@@ -82,7 +82,7 @@ impl LogDir {
             Err(e) if e.kind() == io::ErrorKind::WouldBlock => Err(LogDirError::InUse {
                 path: path.to_owned(),
             }),
-            taken => Ok(taken.map_err(LogFault::io("lock", &lock))?),
+            result => Ok(result.map_err(LogFault::io("lock", &lock))?),
         }
     }
 
@@ -94,7 +94,7 @@ impl LogDir {
         LogDir::open_locked(host, path, LogDir::lock(host, path)?, owner)
     }
 
-    /// Checks or writes its identity, and loads its checkpoints. Logs in it may be opened after [`LogDir::take_into_use`].
+    /// Checks or writes its identity, and loads its checkpoints. Logs in it may be opened after [`LogDir::clear_clean_shutdown`].
     ///
     /// # Errors
     /// All of [`LogDirError`] but `InUse`.
@@ -104,16 +104,16 @@ impl LogDir {
         guard: LockGuard,
         owner: &DirOwner,
     ) -> Result<LogDir, LogDirError> {
-        let held = match LogDir::identity(host, path)? {
-            Some(meta) => checked(path, meta, owner)?.directory_id,
+        let current = match LogDir::read_meta_properties(host, path)? {
+            Some(meta) => verify_owner(path, meta, owner)?.directory_id,
             None => None,
         };
-        let id = match held {
+        let id = match current {
             Some(id) => id,
-            None => new_identity(host, path, owner)?,
+            None => create_identity(host, path, owner)?,
         };
         let marker = path.join(CLEAN_SHUTDOWN);
-        let clean_shutdown = read_if_there(host, &marker)?
+        let clean_shutdown = read_if_exists(host, &marker)?
             .map(|bytes| checkpoint::parse_clean_shutdown(&String::from_utf8_lossy(&bytes)));
         Ok(LogDir {
             host: host.clone(),
@@ -123,7 +123,7 @@ impl LogDir {
             recovery_points: read_offsets(host, &path.join(RECOVERY_POINTS))?,
             log_starts: read_offsets(host, &path.join(LOG_STARTS))?,
             high_watermarks: read_offsets(host, &path.join(HIGH_WATERMARKS))?,
-            cleaned: read_offsets(host, &path.join(CLEANED))?,
+            cleaner_offsets: read_offsets(host, &path.join(CLEANER_OFFSETS))?,
             _lock: guard,
         })
     }
@@ -133,7 +133,7 @@ impl LogDir {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn take_into_use(&mut self) -> Result<(), LogFault> {
+    pub fn clear_clean_shutdown(&mut self) -> Result<(), LogFault> {
         if self.clean_shutdown.is_none() {
             return Ok(());
         }
@@ -166,7 +166,7 @@ impl LogDir {
     /// # Errors
     /// Faults of the disk.
     pub fn partitions(&self) -> Result<Vec<PartitionDir>, LogFault> {
-        self.partitions_named(|name| {
+        self.partition_dirs(|name| {
             TopicPartition::parse(name).filter(|found| found.topic != CLUSTER_METADATA)
         })
     }
@@ -175,21 +175,21 @@ impl LogDir {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn copies_on_the_move(&self) -> Result<Vec<PartitionDir>, LogFault> {
-        self.partitions_named(|name| TopicPartition::parse(before_suffix(name, FUTURE)?))
+    pub fn future_logs(&self) -> Result<Vec<PartitionDir>, LogFault> {
+        self.partition_dirs(|name| TopicPartition::parse(strip_unique_suffix(name, FUTURE_SUFFIX)?))
     }
 
     /// Whether the name of a copy of this partition's log would still say which it is.
-    pub fn has_room_for_suffix(partition: &TopicPartition) -> bool {
-        partition.to_string().len() + 1 + ID_DIGITS + FUTURE.len() <= NAME_BYTES_MAX
+    pub fn fits_future_suffix(partition: &TopicPartition) -> bool {
+        partition.to_string().len() + 1 + ID_DIGITS + FUTURE_SUFFIX.len() <= MAX_NAME_BYTES
     }
 
     /// Makes the empty directory of such a copy, durably.
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn begin_copy(&self, partition: &TopicPartition) -> Result<PartitionDir, LogFault> {
-        let (disk, path) = (&*self.host.disk, self.unique_path(partition, FUTURE));
+    pub fn create_future_dir(&self, partition: &TopicPartition) -> Result<PartitionDir, LogFault> {
+        let (disk, path) = (&*self.host.disk, self.unique_path(partition, FUTURE_SUFFIX));
         disk.create_dir_all(&path)
             .map_err(LogFault::io("create", &path))?;
         disk.sync_dir(&self.path)
@@ -202,10 +202,10 @@ impl LogDir {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn take_over(&mut self, copy: &PartitionDir) -> Result<(), LogFault> {
+    pub fn promote_future_dir(&mut self, future: &PartitionDir) -> Result<(), LogFault> {
         let disk = &*self.host.disk;
-        disk.rename(&copy.path, &self.partition_path(&copy.partition))
-            .map_err(LogFault::io("rename", &copy.path))?;
+        disk.rename(&future.path, &self.partition_path(&future.partition))
+            .map_err(LogFault::io("rename", &future.path))?;
         disk.sync_dir(&self.path)
             .map_err(LogFault::io("sync", &self.path))
     }
@@ -217,33 +217,35 @@ impl LogDir {
     ///
     /// # Errors
     /// Faults of either disk. The log has its name here again then, if the disks allow it.
-    pub fn hand_over(&mut self, to: &mut LogDir, copy: &PartitionDir) -> Result<PathBuf, LogFault> {
-        let (disk, partition) = (self.host.disk.clone(), &copy.partition);
+    pub fn move_partition(&mut self, to: &mut LogDir, future: &PartitionDir) -> Result<PathBuf, LogFault> {
+        let (disk, partition) = (self.host.disk.clone(), &future.partition);
         // What an earlier stay has left in the checkpoints there is not true of this log.
-        to.forget(partition)?;
-        let (here, left) = (
+        to.remove_from_checkpoints(partition)?;
+        let (source_path, deleted_path) = (
             self.partition_path(partition),
-            self.unique_path(partition, DELETED),
+            self.unique_path(partition, DELETE_SUFFIX),
         );
-        disk.rename(&here, &left).map_err(LogFault::io("rename", &here))?;
-        let handed = disk
+        disk.rename(&source_path, &deleted_path)
+            .map_err(LogFault::io("rename", &source_path))?;
+        let synced = disk
             .sync_dir(&self.path)
             .map_err(LogFault::io("sync", &self.path));
-        if let Err(fault) = handed.and_then(|()| to.take_over(copy)) {
-            drop(disk.rename(&to.partition_path(partition), &copy.path));
+        if let Err(fault) = synced.and_then(|()| to.promote_future_dir(future)) {
+            drop(disk.rename(&to.partition_path(partition), &future.path));
             // Whatever the reason is, this directory cannot be used with a log that has no name.
-            disk.rename(&left, &here).map_err(|source| LogFault::Io {
-                doing: "rename",
-                path: left.clone(),
-                source,
-            })?;
+            disk.rename(&deleted_path, &source_path)
+                .map_err(|source| LogFault::Io {
+                    operation: "rename",
+                    path: deleted_path.clone(),
+                    source,
+                })?;
             drop(disk.sync_dir(&self.path));
             return Err(fault);
         }
-        Ok(left)
+        Ok(deleted_path)
     }
 
-    fn partitions_named(
+    fn partition_dirs(
         &self,
         partition: impl Fn(&str) -> Option<TopicPartition>,
     ) -> Result<Vec<PartitionDir>, LogFault> {
@@ -265,18 +267,18 @@ impl LogDir {
     }
 
     /// How to open the log of a partition, from the checkpoints and the marker.
-    pub fn opening(&self, partition: &TopicPartition) -> Opening {
-        let of =
+    pub fn open_options(&self, partition: &TopicPartition) -> OpenOptions {
+        let offset_in =
             |offsets: &BTreeMap<TopicPartition, Offset>| offsets.get(partition).copied().unwrap_or_default();
         let recover_from = match self.clean_shutdown.is_some() {
             true => None,
-            false => Some(of(&self.recovery_points)),
+            false => Some(offset_in(&self.recovery_points)),
         };
-        Opening {
+        OpenOptions {
             recover_from,
-            log_start: of(&self.log_starts),
-            high_watermark: of(&self.high_watermarks),
-            cleaned_upto: of(&self.cleaned),
+            log_start: offset_in(&self.log_starts),
+            high_watermark: offset_in(&self.high_watermarks),
+            first_dirty_offset: offset_in(&self.cleaner_offsets),
         }
     }
 
@@ -296,8 +298,8 @@ impl LogDir {
     }
 
     /// How far the checkpoint says that it was compacted.
-    pub fn cleaned_upto(&self, partition: &TopicPartition) -> Option<Offset> {
-        self.cleaned.get(partition).copied()
+    pub fn first_dirty_offset(&self, partition: &TopicPartition) -> Option<Offset> {
+        self.cleaner_offsets.get(partition).copied()
     }
 
     /// Lowers one recovery point in the checkpoint, at once; the others stay. Owed before a cut (see
@@ -307,34 +309,37 @@ impl LogDir {
     /// Faults of the disk.
     pub fn lower_recovery_point(&mut self, partition: &TopicPartition, to: Offset) -> Result<(), LogFault> {
         // What is written in the place of what was cut off is not clean.
-        if self.cleaned_upto(partition).is_some_and(|cleaned| to < cleaned) {
-            self.forget_in(CLEANED, |dir| &mut dir.cleaned, partition)?;
+        if self
+            .first_dirty_offset(partition)
+            .is_some_and(|cleaned| to < cleaned)
+        {
+            self.remove_from_checkpoint(CLEANER_OFFSETS, |dir| &mut dir.cleaner_offsets, partition)?;
         }
-        let held = self.recovery_points.get(partition).copied();
-        let Some(held) = held.filter(|held| to < *held) else {
+        let current = self.recovery_points.get(partition).copied();
+        let Some(current) = current.filter(|current| to < *current) else {
             return Ok(());
         };
         self.recovery_points.insert(partition.clone(), to);
         let written = self.write_offsets(RECOVERY_POINTS, &self.recovery_points);
         if written.is_err() {
             // What could not be written is still owed.
-            self.recovery_points.insert(partition.clone(), held);
+            self.recovery_points.insert(partition.clone(), current);
         }
         written
     }
 
     /// Takes note of a recovery point without writing it down. Nothing happens when a higher one is held: to lower it is owed
     /// to the disk (see [`LogDir::lower_recovery_point`]), and would count as done.
-    pub fn note_recovery_point(&mut self, partition: &TopicPartition, point: Offset) {
-        let held = self.recovery_points.entry(partition.clone()).or_insert(point);
-        *held = point.max(*held);
+    pub fn update_recovery_point(&mut self, partition: &TopicPartition, point: Offset) {
+        let current = self.recovery_points.entry(partition.clone()).or_insert(point);
+        *current = point.max(*current);
     }
 
     /// Writes down the recovery points as they are known.
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn write_noted_recovery_points(&self) -> Result<(), LogFault> {
+    pub fn checkpoint_recovery_points(&self) -> Result<(), LogFault> {
         self.write_offsets(RECOVERY_POINTS, &self.recovery_points)
     }
 
@@ -344,27 +349,27 @@ impl LogDir {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn forget(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
-        self.forget_in(CLEANED, |dir| &mut dir.cleaned, partition)?;
-        self.forget_in(RECOVERY_POINTS, |dir| &mut dir.recovery_points, partition)?;
-        self.forget_in(LOG_STARTS, |dir| &mut dir.log_starts, partition)?;
-        self.forget_in(HIGH_WATERMARKS, |dir| &mut dir.high_watermarks, partition)
+    pub fn remove_from_checkpoints(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
+        self.remove_from_checkpoint(CLEANER_OFFSETS, |dir| &mut dir.cleaner_offsets, partition)?;
+        self.remove_from_checkpoint(RECOVERY_POINTS, |dir| &mut dir.recovery_points, partition)?;
+        self.remove_from_checkpoint(LOG_STARTS, |dir| &mut dir.log_starts, partition)?;
+        self.remove_from_checkpoint(HIGH_WATERMARKS, |dir| &mut dir.high_watermarks, partition)
     }
 
     /// What could not be written down is still there, and is tried again by the next one who asks.
-    fn forget_in(
+    fn remove_from_checkpoint(
         &mut self,
         name: &str,
         offsets: fn(&mut Self) -> &mut BTreeMap<TopicPartition, Offset>,
         partition: &TopicPartition,
     ) -> Result<(), LogFault> {
-        let Some(held) = offsets(self).remove(partition) else {
+        let Some(current) = offsets(self).remove(partition) else {
             return Ok(());
         };
         let rest = offsets(self).clone();
         let written = self.write_offsets(name, &rest);
         if written.is_err() {
-            offsets(self).insert(partition.clone(), held);
+            offsets(self).insert(partition.clone(), current);
         }
         written
     }
@@ -374,7 +379,7 @@ impl LogDir {
     /// # Errors
     /// Faults of the disk; it then says what it said before.
     pub fn write_recovery_points(&mut self, points: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
-        self.replace_in(RECOVERY_POINTS, |dir| &mut dir.recovery_points, points)
+        self.replace_checkpoint(RECOVERY_POINTS, |dir| &mut dir.recovery_points, points)
     }
 
     /// Replaces the checkpoint of log starts.
@@ -382,40 +387,40 @@ impl LogDir {
     /// # Errors
     /// Faults of the disk; it then says what it said before.
     pub fn write_log_starts(&mut self, starts: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
-        self.replace_in(LOG_STARTS, |dir| &mut dir.log_starts, starts)
+        self.replace_checkpoint(LOG_STARTS, |dir| &mut dir.log_starts, starts)
     }
 
     /// Replaces the checkpoint of watermarks.
     ///
     /// # Errors
     /// Faults of the disk; it then says what it said before.
-    pub fn write_high_watermarks(&mut self, marks: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
-        self.replace_in(HIGH_WATERMARKS, |dir| &mut dir.high_watermarks, marks)
+    pub fn write_high_watermarks(&mut self, offsets: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
+        self.replace_checkpoint(HIGH_WATERMARKS, |dir| &mut dir.high_watermarks, offsets)
     }
 
     /// Replaces the checkpoint of the cleaner. Logs that were never cleaned are left out.
     ///
     /// # Errors
     /// Faults of the disk; it then says what it said before.
-    pub fn write_cleaned(&mut self, marks: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
-        let cleaned = marks.iter().filter(|(_, upto)| Offset::ZERO < *upto);
+    pub fn write_cleaner_offsets(&mut self, offsets: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
+        let cleaned = offsets.iter().filter(|(_, offset)| Offset::ZERO < *offset);
         let cleaned: Vec<_> = cleaned.cloned().collect();
-        match cleaned.is_empty() && self.cleaned.is_empty() {
+        match cleaned.is_empty() && self.cleaner_offsets.is_empty() {
             true => Ok(()),
-            false => self.replace_in(CLEANED, |dir| &mut dir.cleaned, &cleaned),
+            false => self.replace_checkpoint(CLEANER_OFFSETS, |dir| &mut dir.cleaner_offsets, &cleaned),
         }
     }
 
     /// What could not be written is not taken for written: a recovery point that must be lowered would count as lowered.
-    fn replace_in(
+    fn replace_checkpoint(
         &mut self,
         name: &str,
         offsets: fn(&mut Self) -> &mut BTreeMap<TopicPartition, Offset>,
-        with: &[(TopicPartition, Offset)],
+        entries: &[(TopicPartition, Offset)],
     ) -> Result<(), LogFault> {
-        let with: BTreeMap<TopicPartition, Offset> = with.iter().cloned().collect();
-        self.write_offsets(name, &with)?;
-        *offsets(self) = with;
+        let entries: BTreeMap<TopicPartition, Offset> = entries.iter().cloned().collect();
+        self.write_offsets(name, &entries)?;
+        *offsets(self) = entries;
         Ok(())
     }
 
@@ -424,7 +429,7 @@ impl LogDir {
         host::replace_file(
             &*self.host.disk,
             &path,
-            checkpoint::write_offsets(offsets).as_bytes(),
+            checkpoint::format_offsets(offsets).as_bytes(),
         )
         .map_err(LogFault::io("write", &path))
     }
@@ -433,28 +438,28 @@ impl LogDir {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn mark_clean(&mut self, mark: &CleanShutdown) -> Result<(), LogFault> {
+    pub fn write_clean_shutdown(&mut self, marker: &CleanShutdown) -> Result<(), LogFault> {
         let path = self.path.join(CLEAN_SHUTDOWN);
-        let text = checkpoint::write_clean_shutdown(mark);
+        let text = checkpoint::format_clean_shutdown(marker);
         host::replace_file(&*self.host.disk, &path, text.as_bytes()).map_err(LogFault::io("write", &path))
     }
 
     /// Deletes a partition: its directory is renamed at once, so that the name is free; the caller removes the returned
     /// path with [`LogDir::remove`] when no reader needs it any more. Its lines leave the checkpoints when these are
-    /// written next, or with [`LogDir::forget`].
+    /// written next, or with [`LogDir::remove_from_checkpoints`].
     ///
     /// # Errors
     /// Faults of the disk.
     pub fn delete_partition(&mut self, partition: &TopicPartition) -> Result<PathBuf, LogFault> {
-        self.rename_partition(partition, DELETED)
+        self.rename_partition(partition, DELETE_SUFFIX)
     }
 
     /// Sets a partition aside that the cluster does not know here: renamed, kept, not served (L-22).
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn set_aside_as_stray(&mut self, partition: &TopicPartition) -> Result<PathBuf, LogFault> {
-        self.rename_partition(partition, STRAY)
+    pub fn rename_to_stray(&mut self, partition: &TopicPartition) -> Result<PathBuf, LogFault> {
+        self.rename_partition(partition, STRAY_SUFFIX)
     }
 
     fn unique_path(&self, partition: &TopicPartition, suffix: &str) -> PathBuf {
@@ -464,7 +469,7 @@ impl LogDir {
             self.host.entropy.next_u64()
         );
         let mut name = partition.to_string();
-        name.truncate(NAME_BYTES_MAX - unique.len());
+        name.truncate(MAX_NAME_BYTES - unique.len());
         self.path.join(name + &unique)
     }
 
@@ -499,11 +504,11 @@ impl LogDir {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn unfinished_deletions(&self) -> Result<Vec<PathBuf>, LogFault> {
+    pub fn pending_deletions(&self) -> Result<Vec<PathBuf>, LogFault> {
         let dirs = self.directories()?;
         Ok(dirs
             .iter()
-            .filter(|name| before_suffix(name, DELETED).is_some())
+            .filter(|name| strip_unique_suffix(name, DELETE_SUFFIX).is_some())
             .map(|name| self.path.join(name))
             .collect())
     }
@@ -524,7 +529,7 @@ impl LogDir {
 
 /// What stands before `.<id><suffix>` in `<topic>-<partition>.<id><suffix>`, as both programs rename directories. A long name is
 /// cut short, and then the id must be one. Nobody else's directory is meant.
-fn before_suffix<'a>(name: &'a str, suffix: &str) -> Option<&'a str> {
+fn strip_unique_suffix<'a>(name: &'a str, suffix: &str) -> Option<&'a str> {
     let (partition, unique) = name.strip_suffix(suffix)?.rsplit_once('.')?;
     let is_id = unique.len() == ID_DIGITS && unique.bytes().all(|b| b.is_ascii_hexdigit());
     let is_ours = is_id || (!unique.is_empty() && TopicPartition::parse(partition).is_some());

@@ -7,23 +7,23 @@ use crate::files::LogHost;
 
 /// What the owner knows about the segment that is being written.
 #[derive(Debug)]
-pub(crate) struct Active {
+pub(crate) struct ActiveSegment {
     /// Bytes since the last index entry.
-    pub since_index: u32,
-    pub age_from: AgeFrom,
+    pub bytes_since_index: u32,
+    pub roll_timestamp: RollTimestamp,
     /// When this process began to write it.
     pub created: WallMs,
     /// Taken off the time after which it is rolled.
     pub jitter_ms: u64,
     /// Bytes of a failed write may stand behind its end.
-    pub torn: bool,
+    pub has_partial_write: bool,
     /// Up to this byte it is on its way to the disk.
     pub written_back: u32,
 }
 
 /// What the age of a segment is counted from (L-12).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AgeFrom {
+pub(crate) enum RollTimestamp {
     /// Its first batch was not looked at yet.
     Unknown,
     /// It has none.
@@ -32,17 +32,22 @@ pub(crate) enum AgeFrom {
     Record(i64),
 }
 
-impl Active {
-    pub(crate) fn new(host: &LogHost, config: &LogConfig, age_from: AgeFrom, created: WallMs) -> Active {
+impl ActiveSegment {
+    pub(crate) fn new(
+        host: &LogHost,
+        config: &LogConfig,
+        roll_timestamp: RollTimestamp,
+        created: WallMs,
+    ) -> ActiveSegment {
         let jitter_ms = host
             .entropy
             .below(config.segment_jitter_ms.min(config.segment_ms));
-        Active {
-            since_index: 0,
-            age_from,
+        ActiveSegment {
+            bytes_since_index: 0,
+            roll_timestamp,
             created,
             jitter_ms,
-            torn: false,
+            has_partial_write: false,
             written_back: 0,
         }
     }

@@ -9,23 +9,23 @@ use bytes::Bytes;
 use host::WallMs;
 use wire::batch::{Batch, BatchError, BatchHeader, Batches, EndTxnMarker};
 
-use super::active::AgeFrom;
+use super::active::RollTimestamp;
 use super::roll::Rolled;
-use super::validate::{Origin, admit, check_size};
-use super::{EpochsFile, Identity, Log};
+use super::validate::{AppendOrigin, check_size, validate_batch};
+use super::{EpochCheckpointState, IdentityState, Log};
 use crate::errors::{AppendError, AppendRefusal, LogFault};
-use crate::producers::{InTransaction, SequencedBatch, replay};
+use crate::producers::{BatchMetadata, TxnAppend, replay};
 use ids::{LeaderEpoch, Offset};
 
 /// Around an append at the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LeaderAppend {
+pub struct LeaderAppendParams {
     /// Stamped into the batch.
     pub leader_epoch: LeaderEpoch,
     /// The broker's wall clock.
     pub now: WallMs,
     /// Who appends.
-    pub origin: Origin,
+    pub origin: AppendOrigin,
 }
 
 /// Whether an append wrote.
@@ -39,22 +39,23 @@ pub enum AppendOutcome {
 
 /// When a sync is needed because of a change to a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SyncNeed {
+pub enum SyncAction {
     /// Not because of this.
     None,
     /// Soon, in the background: a segment was rolled (L-15).
     Background,
     /// Before the append is answered (`flush.messages`), and before anything is written in the place of what was cut off.
-    BeforeAnswer,
+    BeforeResponse,
 }
 
 /// An append at the leader succeeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Appended {
+#[doc(alias = "LogAppendInfo")]
+pub struct AppendInfo {
     /// Offset of the first record.
-    pub first: Offset,
+    pub first_offset: Offset,
     /// Offset of the last record.
-    pub last: Offset,
+    pub last_offset: Offset,
     /// The time the answer carries: the broker's for LogAppendTime, the original's for a duplicate, else none.
     pub log_append_time: Option<WallMs>,
     /// First readable offset.
@@ -64,38 +65,38 @@ pub struct Appended {
     /// Bytes written.
     pub size_bytes: u32,
     /// Whether to sync.
-    pub sync: SyncNeed,
+    pub sync: SyncAction,
 }
 
 /// An append of fetched batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FollowerAppended {
+pub struct FollowerAppendInfo {
     /// The log ends here now.
     pub log_end: Offset,
     /// Bytes appended; less than given if the tail was cut off or skipped.
     pub size_bytes: u32,
     /// Whether to sync.
-    pub sync: SyncNeed,
+    pub sync: SyncAction,
 }
 
 impl Log {
     /// Whether this batch repeats one that the log holds (T-2): an append would only recognise it.
     #[must_use]
-    pub fn repeats(&self, batch: &Batch) -> bool {
-        self.producers.duplicate_of(&batch.header).is_some()
+    pub fn is_duplicate(&self, batch: &Batch) -> bool {
+        self.producers.find_duplicate(&batch.header).is_some()
     }
 
     /// Whether an append of this size is one write to a file that is open: nothing is synced or read before or behind it, and the
     /// segment has room. A roll by age and a new epoch at a follower are not foreseen; they write small files, and sync none.
     #[must_use]
-    pub fn is_one_write(&self, size_bytes: usize) -> bool {
+    pub fn is_single_write(&self, size_bytes: usize) -> bool {
         let segment = self.active_segment();
-        self.identity == Identity::Durable
-            && self.epochs_file == EpochsFile::Current
+        self.identity_state == IdentityState::Durable
+            && self.epoch_checkpoint == EpochCheckpointState::Current
             && self.config.flush_messages == u64::MAX
-            && !self.active.torn
+            && !self.active.has_partial_write
             && u64::from(segment.size()) + size_bytes as u64 <= u64::from(self.config.segment_bytes)
-            && segment.is_being_written()
+            && segment.is_open_for_append()
     }
 
     /// Validates a batch (what [`crate::check_payload`] returned) in the order, gives it the next offsets
@@ -107,12 +108,12 @@ impl Log {
     /// The first rule that it breaks, including T-20 and T-27; faults of the disk. The log is then as before.
     pub fn append_as_leader(
         &mut self,
-        transaction: Option<InTransaction>,
+        transaction: Option<TxnAppend>,
         batch: &Batch,
-        append: LeaderAppend,
-    ) -> Result<Appended, AppendError> {
-        let mut admitted = admit(batch, &self.config, append.origin, append.now)?;
-        let header = &mut admitted.header;
+        append: LeaderAppendParams,
+    ) -> Result<AppendInfo, AppendError> {
+        let mut validated = validate_batch(batch, &self.config, append.origin, append.now)?;
+        let header = &mut validated.header;
         if header.length != batch.header.length {
             check_size(header.size() as u64, &self.config)?;
         }
@@ -124,72 +125,73 @@ impl Log {
             }
             .into());
         }
-        if append.origin == Origin::Client
-            && let Some(original) = self.producers.duplicate_of(header)
+        if append.origin == AppendOrigin::Client
+            && let Some(original) = self.producers.find_duplicate(header)
         {
-            return Ok(self.recognised(&original));
+            return Ok(self.duplicate_info(&original));
         }
         self.check_producer(transaction, batch, append)?;
         header.base_offset = self.bounds.log_end.0;
         header.partition_leader_epoch = append.leader_epoch.0;
         let head = header.to_bytes();
-        let parts = [IoSlice::new(&head), IoSlice::new(&admitted.records)];
+        let parts = [IoSlice::new(&head), IoSlice::new(&validated.records)];
         let stored = [(*header, 0_u32)];
         let markers = if header.attributes.is_control() {
-            whole(&head, &admitted.records)?
+            control_batch(&head, &validated.records)?
         } else {
             Vec::new()
         };
         let header = *header;
-        let rolled = self.store(&stored, &parts, &markers, append.now)?;
-        if let Some(part) = transaction {
-            self.guards.appended(&header, part);
+        let rolled = self.append_batches(&stored, &parts, &markers, append.now)?;
+        if let Some(txn_part) = transaction {
+            self.guards.on_append(&header, txn_part);
         }
-        let appends_time = header.attributes.timestamp_type() == wire::batch::TimestampType::LogAppendTime;
-        Ok(Appended {
-            first: Offset(header.base_offset),
-            last: Offset(header.last_offset()),
-            log_append_time: appends_time.then_some(append.now),
+        let is_log_append_time =
+            header.attributes.timestamp_type() == wire::batch::TimestampType::LogAppendTime;
+        Ok(AppendInfo {
+            first_offset: Offset(header.base_offset),
+            last_offset: Offset(header.last_offset()),
+            log_append_time: is_log_append_time.then_some(append.now),
             log_start: self.bounds.log_start,
             outcome: AppendOutcome::Written,
             size_bytes: u32::try_from(header.size()).expect("a batch fits into its segment"),
-            sync: self.sync_need(rolled),
+            sync: self.sync_action(rolled),
         })
     }
 
     /// Whether the batch may follow what its producer wrote.
     fn check_producer(
         &self,
-        transaction: Option<InTransaction>,
+        transaction: Option<TxnAppend>,
         batch: &Batch,
-        append: LeaderAppend,
+        append: LeaderAppendParams,
     ) -> Result<(), AppendRefusal> {
         let (producers, header) = (&self.producers, &batch.header);
         match (transaction, EndTxnMarker::from_batch(batch)) {
-            (Some(InTransaction::Records(guard)), _) => {
+            (Some(TxnAppend::Records(guard)), _) => {
                 self.guards.check(producers, header, guard, append.leader_epoch)?;
             }
-            (Some(InTransaction::Marker(epochs)), Some(marker)) => producers.check_marker(marker, epochs)?,
+            (Some(TxnAppend::Marker(policy)), Some(marker)) => producers.check_marker(marker, policy)?,
             _ => {}
         }
         match append.origin {
-            Origin::Client => producers.check(header),
-            Origin::Coordinator => Ok(()),
+            AppendOrigin::Client => producers.check(header),
+            AppendOrigin::Coordinator => Ok(()),
         }
     }
 
-    fn recognised(&self, original: &SequencedBatch) -> Appended {
-        Appended {
-            first: original.first,
-            last: original.last,
+    fn duplicate_info(&self, original: &BatchMetadata) -> AppendInfo {
+        AppendInfo {
+            first_offset: original.first_offset,
+            last_offset: original.last_offset,
             log_append_time: Some(WallMs(original.timestamp)),
             log_start: self.bounds.log_start,
             outcome: AppendOutcome::Duplicate,
             size_bytes: 0,
             // Whoever appended it first may not have been answered yet, for want of a sync.
-            sync: match self.config.flush_messages < u64::MAX && self.recovery_point <= original.last {
-                true => SyncNeed::BeforeAnswer,
-                false => SyncNeed::None,
+            sync: match self.config.flush_messages < u64::MAX && self.recovery_point <= original.last_offset {
+                true => SyncAction::BeforeResponse,
+                false => SyncAction::None,
             },
         }
     }
@@ -206,7 +208,7 @@ impl Log {
         batches: &Bytes,
         leader_epoch: LeaderEpoch,
         now: WallMs,
-    ) -> Result<FollowerAppended, AppendError> {
+    ) -> Result<FollowerAppendInfo, AppendError> {
         let (stored, markers) = check_fetched(batches, leader_epoch)?;
         let mut rolled = Rolled::No;
         let mut size_bytes = 0;
@@ -216,16 +218,24 @@ impl Log {
             if base < log_end {
                 let empty = self.bounds.log_start == log_end;
                 if !empty || last < log_end {
-                    return Err(AppendRefusal::NotAtLogEnd { log_end, given: base }.into());
+                    return Err(AppendRefusal::NotAtLogEnd {
+                        log_end,
+                        actual: base,
+                    }
+                    .into());
                 }
-                self.begin_anew_at(base)?;
+                self.reset_to(base)?;
             }
-            for run in self.runs_per_segment(&stored) {
-                let (from, to) = span(run);
+            for run in self.split_by_segment(&stored) {
+                let (from, to) = byte_range(run);
                 let parts = [IoSlice::new(&batches[from..to])];
                 let relative: Vec<_> = run.iter().map(|(h, at)| (*h, *at - from as u32)).collect();
-                let markers: Vec<_> = markers.iter().filter(|m| within(m, run)).cloned().collect();
-                match self.store(&relative, &parts, &markers, now) {
+                let markers: Vec<_> = markers
+                    .iter()
+                    .filter(|m| contains_marker(m, run))
+                    .cloned()
+                    .collect();
+                match self.append_batches(&relative, &parts, &markers, now) {
                     Ok(Rolled::Yes) => rolled = Rolled::Yes,
                     Ok(Rolled::No) => {}
                     Err(_) if 0 < size_bytes => break,
@@ -234,8 +244,8 @@ impl Log {
                 size_bytes += (to - from) as u32;
             }
         }
-        let sync = self.sync_need(rolled);
-        Ok(FollowerAppended {
+        let sync = self.sync_action(rolled);
+        Ok(FollowerAppendInfo {
             log_end: self.bounds.log_end,
             size_bytes,
             sync,
@@ -243,16 +253,16 @@ impl Log {
     }
 
     /// Splits batches so that each part fits into one segment; usually there is one part.
-    fn runs_per_segment<'a>(&self, stored: &'a [(BatchHeader, u32)]) -> Vec<&'a [(BatchHeader, u32)]> {
+    fn split_by_segment<'a>(&self, stored: &'a [(BatchHeader, u32)]) -> Vec<&'a [(BatchHeader, u32)]> {
         let limit = u64::from(self.config.segment_bytes);
         let mut runs = Vec::new();
         let mut start = 0;
         let mut size = 0_u64;
-        for (place, (header, _)) in stored.iter().enumerate() {
+        for (index, (header, _)) in stored.iter().enumerate() {
             let span = header.last_offset() - stored[start].0.base_offset;
-            if start < place && (limit < size + header.size() as u64 || i64::from(i32::MAX) < span) {
-                runs.push(&stored[start..place]);
-                (start, size) = (place, 0);
+            if start < index && (limit < size + header.size() as u64 || i64::from(i32::MAX) < span) {
+                runs.push(&stored[start..index]);
+                (start, size) = (index, 0);
             }
             size += header.size() as u64;
         }
@@ -262,7 +272,7 @@ impl Log {
 
     /// Writes batches whose offsets are decided: rolls if need be, one write, then everything that follows from it.
     /// Positions in `stored` are relative to the first byte of `parts`.
-    fn store(
+    fn append_batches(
         &mut self,
         stored: &[(BatchHeader, u32)],
         parts: &[IoSlice<'_>],
@@ -277,7 +287,7 @@ impl Log {
             .map(|(header, _)| header.max_timestamp)
             .max()
             .unwrap_or(-1);
-        let rolled = self.roll_if_due(Offset(first.base_offset), last, size, max_timestamp, now)?;
+        let rolled = self.maybe_roll(Offset(first.base_offset), last, size, max_timestamp, now)?;
         for (header, _) in stored {
             if 0 <= header.partition_leader_epoch {
                 self.write_epoch(
@@ -286,45 +296,50 @@ impl Log {
                 )?;
             }
         }
-        let position = self.write(parts)?;
-        self.active.torn = true;
+        let position = self.write_to_segment(parts)?;
+        self.active.has_partial_write = true;
         for (header, relative) in stored {
-            self.note(header, position + relative, markers)?;
+            self.index_batch(header, position + relative, markers)?;
         }
-        self.active.torn = false;
+        self.active.has_partial_write = false;
         self.bounds.log_end = last.next();
-        self.publish_now();
+        self.publish_snapshot();
         Ok(rolled)
     }
 
     /// The one write. The file is then either longer by all of it or, after an error, as long as before.
-    fn write(&mut self, parts: &[IoSlice<'_>]) -> Result<u32, LogFault> {
-        self.save_identity()?;
+    fn write_to_segment(&mut self, parts: &[IoSlice<'_>]) -> Result<u32, LogFault> {
+        self.sync_identity()?;
         let segment = self.active_segment().clone();
         segment.load()?;
         let file = segment.log.get()?;
         let position = segment.size();
         let fault = |e| LogFault::io("append to", segment.log.path())(e);
-        if self.active.torn {
+        if self.active.has_partial_write {
             file.set_len(u64::from(position)).map_err(fault)?;
-            self.active.torn = false;
+            self.active.has_partial_write = false;
         }
         if let Err(e) = file.write_vectored_at(parts, u64::from(position)) {
-            self.active.torn = file.set_len(u64::from(position)).is_err();
+            self.active.has_partial_write = file.set_len(u64::from(position)).is_err();
             return Err(fault(e));
         }
         Ok(position)
     }
 
-    fn note(&mut self, header: &BatchHeader, position: u32, markers: &[Batch]) -> Result<(), LogFault> {
+    fn index_batch(
+        &mut self,
+        header: &BatchHeader,
+        position: u32,
+        markers: &[Batch],
+    ) -> Result<(), LogFault> {
         let segment = self.active_segment().clone();
-        if self.active.age_from == AgeFrom::Empty {
-            self.active.age_from = AgeFrom::Record(header.max_timestamp);
+        if self.active.roll_timestamp == RollTimestamp::Empty {
+            self.active.roll_timestamp = RollTimestamp::Record(header.max_timestamp);
         }
-        segment.note(
+        segment.index_batch(
             header,
             position,
-            &mut self.active.since_index,
+            &mut self.active.bytes_since_index,
             self.config.index_interval_bytes,
         )?;
         let marker = markers
@@ -333,43 +348,43 @@ impl Log {
         replay(&mut self.producers, header, marker, Some(&segment))
     }
 
-    fn sync_need(&self, rolled: Rolled) -> SyncNeed {
+    fn sync_action(&self, rolled: Rolled) -> SyncAction {
         let unsynced = self.bounds.log_end.0.saturating_sub(self.recovery_point.0);
         if self.config.flush_messages <= u64::try_from(unsynced).unwrap_or(0) {
-            SyncNeed::BeforeAnswer
+            SyncAction::BeforeResponse
         } else if rolled == Rolled::Yes {
-            SyncNeed::Background
+            SyncAction::Background
         } else {
-            SyncNeed::None
+            SyncAction::None
         }
     }
 }
 
 /// The headers of fetched batches with their positions, and the markers among them.
-type Fetched = (Vec<(BatchHeader, u32)>, Vec<Batch>);
+type FetchedBatches = (Vec<(BatchHeader, u32)>, Vec<Batch>);
 
 /// whole, intact, in order, and of no epoch that this follower does not know yet.
-fn check_fetched(batches: &Bytes, leader_epoch: LeaderEpoch) -> Result<Fetched, AppendRefusal> {
+fn check_fetched(batches: &Bytes, leader_epoch: LeaderEpoch) -> Result<FetchedBatches, AppendRefusal> {
     let (mut stored, mut markers) = (Vec::new(), Vec::new());
     let mut position = 0_u32;
     let mut expected = None;
     for batch in Batches::new(batches.clone()) {
         let batch = batch.map_err(|e| match e {
-            BatchError::Magic(magic @ (0 | 1)) => AppendRefusal::OldMagic { magic },
+            BatchError::Magic(magic @ (0 | 1)) => AppendRefusal::UnsupportedMagic { magic },
             _ => AppendRefusal::Corrupt {
-                what: "no batch where one should begin",
+                reason: "no batch where one should begin",
             },
         })?;
         if leader_epoch.0 < batch.header.partition_leader_epoch {
             break;
         }
         batch.check().map_err(|_| AppendRefusal::Corrupt {
-            what: "the checksum does not fit",
+            reason: "the checksum does not fit",
         })?;
         let (base, last) = (batch.header.base_offset, batch.header.last_offset());
         if last < base || base < 0 || last == i64::MAX {
             return Err(AppendRefusal::Malformed {
-                what: "the last offset is below the first",
+                reason: "the last offset is below the first",
             });
         }
         if let Some(expected) = expected
@@ -377,7 +392,7 @@ fn check_fetched(batches: &Bytes, leader_epoch: LeaderEpoch) -> Result<Fetched, 
         {
             return Err(AppendRefusal::NotAtLogEnd {
                 log_end: Offset(expected),
-                given: Offset(base),
+                actual: Offset(base),
             });
         }
         expected = Some(last + 1);
@@ -390,21 +405,21 @@ fn check_fetched(batches: &Bytes, leader_epoch: LeaderEpoch) -> Result<Fetched, 
     Ok((stored, markers))
 }
 
-fn span(run: &[(BatchHeader, u32)]) -> (usize, usize) {
+fn byte_range(run: &[(BatchHeader, u32)]) -> (usize, usize) {
     let (last, at) = run[run.len() - 1];
     (run[0].1 as usize, at as usize + last.size())
 }
 
-fn within(marker: &Batch, run: &[(BatchHeader, u32)]) -> bool {
+fn contains_marker(marker: &Batch, run: &[(BatchHeader, u32)]) -> bool {
     let (first, last) = (run[0].0.base_offset, run[run.len() - 1].0.base_offset);
     (first..=last).contains(&marker.header.base_offset)
 }
 
 /// A control batch of the leader's own, put together; it is a few bytes.
-fn whole(head: &[u8], records: &[u8]) -> Result<Vec<Batch>, AppendRefusal> {
+fn control_batch(head: &[u8], records: &[u8]) -> Result<Vec<Batch>, AppendRefusal> {
     let bytes = Bytes::from([head, records].concat());
     let batch = Batch::parse(&bytes).map_err(|_| AppendRefusal::Malformed {
-        what: "a broken control batch",
+        reason: "a broken control batch",
     })?;
     Ok(vec![batch])
 }

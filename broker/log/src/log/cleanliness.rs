@@ -2,21 +2,21 @@
 
 use host::WallMs;
 
-use crate::cleaner::Wanted;
+use crate::cleaner::CancelToken;
 use ids::Offset;
 
 /// What the owner knows of the compaction of its log.
 #[derive(Debug, Default)]
-pub(super) struct Cleanliness {
+pub(super) struct CleanerState {
     /// Before this no key has two records. Never behind the recovery point.
-    pub upto: Offset,
-    pub horizon: Horizon,
-    pub wanted: Wanted,
+    pub first_dirty_offset: Offset,
+    pub delete_horizon: DeleteHorizon,
+    pub cancel_token: CancelToken,
 }
 
 /// When the last tombstone or marker in the clean part may go.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) enum Horizon {
+pub(super) enum DeleteHorizon {
     #[default]
     None,
     At(WallMs),
@@ -24,29 +24,29 @@ pub(super) enum Horizon {
     SetBefore(WallMs),
 }
 
-impl Cleanliness {
+impl CleanerState {
     /// A cleaning that is on its way knows a log that is no more.
-    pub(super) fn call_off(&mut self) {
-        std::mem::take(&mut self.wanted).call_off();
+    pub(super) fn abort(&mut self) {
+        std::mem::take(&mut self.cancel_token).cancel();
     }
 
     /// Everything from `end` on is gone.
-    pub(super) fn cut(&mut self, end: Offset) {
-        self.call_off();
-        self.upto = self.upto.min(end);
+    pub(super) fn truncate_to(&mut self, end: Offset) {
+        self.abort();
+        self.first_dirty_offset = self.first_dirty_offset.min(end);
     }
 
     pub(super) fn is_being_cleaned(&self) -> bool {
-        self.wanted.is_held()
+        self.cancel_token.is_shared()
     }
 
-    pub(super) fn wants(&self, cleaning: &Wanted) -> bool {
-        self.wanted.is(cleaning)
+    pub(super) fn is_current(&self, token: &CancelToken) -> bool {
+        self.cancel_token.ptr_eq(token)
     }
 }
 
-impl Drop for Cleanliness {
+impl Drop for CleanerState {
     fn drop(&mut self) {
-        self.wanted.call_off();
+        self.cancel_token.cancel();
     }
 }

@@ -7,26 +7,29 @@ use std::ops::Range;
 use host::WallMs;
 
 use super::Log;
-use super::append::SyncNeed;
-use super::cleanliness::Horizon;
-use crate::cleaner::{Cleaned, CleanerLimits, Cleaning, Order, Source, Tombstones, Wanted};
+use super::append::SyncAction;
+use super::cleanliness::DeleteHorizon;
+use crate::cleaner::{
+    CancelToken, CleanerLimits, CleanerStats, CleaningPass, CleaningPlan, SourceSegment, TombstonePolicy,
+};
 use crate::errors::LogFault;
 use ids::Offset;
 
 /// Why a log is to be cleaned now; the more urgent, the greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Due {
+pub enum CleaningReason {
     /// Tombstones or markers have been kept for `delete.retention.ms`.
-    Horizon,
+    DeleteHorizon,
     /// More of it than `min.cleanable.dirty.ratio` is dirty.
-    Ratio,
+    DirtyRatio,
     /// A record has waited longer than `max.compaction.lag.ms`.
-    Lag,
+    MaxLag,
 }
 
 /// How much there is to clean in a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Dirt {
+#[doc(alias = "LogToClean")]
+pub struct CleanableRange {
     /// What was never cleaned, and may be.
     pub dirty: Range<Offset>,
     /// Of the segments with such records.
@@ -36,29 +39,29 @@ pub struct Dirt {
     /// By how much the oldest of them is over `max.compaction.lag.ms`.
     pub overdue_ms: u64,
     /// Whether it is time.
-    pub due: Option<Due>,
+    pub reason: Option<CleaningReason>,
 }
 
-impl Dirt {
+impl CleanableRange {
     /// The dirty part of both, in millionths.
-    pub fn ratio_ppm(&self) -> u32 {
-        let all = u128::from(self.dirty_bytes + self.clean_bytes);
-        (u128::from(self.dirty_bytes) * 1_000_000).div_ceil(all.max(1)) as u32
+    pub fn dirty_ratio_ppm(&self) -> u32 {
+        let total = u128::from(self.dirty_bytes + self.clean_bytes);
+        (u128::from(self.dirty_bytes) * 1_000_000).div_ceil(total.max(1)) as u32
     }
 }
 
 impl Log {
     /// What a checkpoint says of a log that is being opened. One that speaks of more than is there says nothing (L-35).
-    pub(crate) fn was_cleaned(&mut self, upto: Offset, now: WallMs) {
+    pub(crate) fn restore_cleaner_state(&mut self, upto: Offset, now: WallMs) {
         if upto <= self.recovery_point {
-            self.cleanliness.upto = upto;
-            self.cleanliness.horizon = Horizon::SetBefore(now);
+            self.cleaner_state.first_dirty_offset = upto;
+            self.cleaner_state.delete_horizon = DeleteHorizon::SetBefore(now);
         }
     }
 
     /// Before this no key has two records; for the checkpoint.
-    pub fn cleaned_upto(&self) -> Offset {
-        self.cleanliness.upto
+    pub fn first_dirty_offset(&self) -> Offset {
+        self.cleaner_state.first_dirty_offset
     }
 
     /// Ends the segment that is written if it holds a record older than `max.compaction.lag.ms`, though nothing is appended.
@@ -66,17 +69,17 @@ impl Log {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn prepare_cleaning(&mut self, now: WallMs) -> Result<SyncNeed, LogFault> {
-        self.settle_renames()?;
+    pub fn prepare_cleaning(&mut self, now: WallMs) -> Result<SyncAction, LogFault> {
+        self.apply_pending_renames()?;
         if !self.config.cleanup.compacts() {
-            return Ok(SyncNeed::None);
+            return Ok(SyncAction::None);
         }
         if 0 < self.overdue_ms(self.segments.len() - 1, now)? {
             self.roll(self.bounds.log_end, now)?;
         }
         Ok(match self.recovery_point < self.active_segment().base {
-            true => SyncNeed::Background,
-            false => SyncNeed::None,
+            true => SyncAction::Background,
+            false => SyncAction::None,
         })
     }
 
@@ -84,74 +87,82 @@ impl Log {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn dirt(&self, now: WallMs, tombstones: Tombstones) -> Result<Option<Dirt>, LogFault> {
+    pub fn cleanable_range(
+        &self,
+        now: WallMs,
+        tombstones: TombstonePolicy,
+    ) -> Result<Option<CleanableRange>, LogFault> {
         if !self.config.cleanup.compacts() {
             return Ok(None);
         }
-        let from = self.cleanliness.upto.max(self.bounds.log_start);
+        let from = self.cleaner_state.first_dirty_offset.max(self.bounds.log_start);
         let first = self
             .segments
             .partition_point(|segment| segment.base <= from)
             .saturating_sub(1);
         let mut end = first;
-        while self.may_be_cleaned(end, now)? {
+        while self.is_cleanable(end, now)? {
             end += 1;
         }
-        let size = |places: Range<usize>| self.segments[places].iter().map(|s| u64::from(s.size())).sum();
-        let mut dirt = Dirt {
+        let size = |indexes: Range<usize>| self.segments[indexes].iter().map(|s| u64::from(s.size())).sum();
+        let mut cleanable = CleanableRange {
             dirty: from..self.segments[end].base.max(from),
             dirty_bytes: size(first..end),
             clean_bytes: size(0..first),
             overdue_ms: 0,
-            due: None,
+            reason: None,
         };
-        if let Some(oldest) = (first..end).find(|place| 0 < self.segments[*place].size()) {
-            dirt.overdue_ms = self.overdue_ms(oldest, now)?;
+        if let Some(oldest) = (first..end).find(|index| 0 < self.segments[*index].size()) {
+            cleanable.overdue_ms = self.overdue_ms(oldest, now)?;
         }
-        dirt.due = if 0 < dirt.overdue_ms {
-            Some(Due::Lag)
-        } else if self.config.compaction.dirty_ppm_min < dirt.ratio_ppm() {
-            Some(Due::Ratio)
+        cleanable.reason = if 0 < cleanable.overdue_ms {
+            Some(CleaningReason::MaxLag)
+        } else if self.config.compaction.min_dirty_ppm < cleanable.dirty_ratio_ppm() {
+            Some(CleaningReason::DirtyRatio)
         } else {
-            let is_whole = from <= self.segments[end].base && 0 < dirt.clean_bytes + dirt.dirty_bytes;
-            let may_go = tombstones == Tombstones::Expire && self.horizon().is_some_and(|at| at <= now);
-            (is_whole && may_go).then_some(Due::Horizon)
+            let is_cleanable =
+                from <= self.segments[end].base && 0 < cleanable.clean_bytes + cleanable.dirty_bytes;
+            let can_delete =
+                tombstones == TombstonePolicy::Expire && self.delete_horizon().is_some_and(|at| at <= now);
+            (is_cleanable && can_delete).then_some(CleaningReason::DeleteHorizon)
         };
-        Ok(Some(dirt))
+        Ok(Some(cleanable))
     }
 
-    fn horizon(&self) -> Option<WallMs> {
-        match self.cleanliness.horizon {
-            Horizon::At(horizon) => Some(horizon),
-            Horizon::SetBefore(time) if self.bounds.log_start < self.cleanliness.upto => {
-                Some(self.config.compaction.horizon_from(time))
+    fn delete_horizon(&self) -> Option<WallMs> {
+        match self.cleaner_state.delete_horizon {
+            DeleteHorizon::At(horizon) => Some(horizon),
+            DeleteHorizon::SetBefore(time)
+                if self.bounds.log_start < self.cleaner_state.first_dirty_offset =>
+            {
+                Some(self.config.compaction.delete_horizon(time))
             }
-            Horizon::SetBefore(_) | Horizon::None => None,
+            DeleteHorizon::SetBefore(_) | DeleteHorizon::None => None,
         }
     }
 
     /// L-35. And it is durable: a power loss must not take a record for whose sake an older one went.
-    fn may_be_cleaned(&self, place: usize, now: WallMs) -> Result<bool, LogFault> {
-        let Some(next) = self.segments.get(place + 1) else {
+    fn is_cleanable(&self, index: usize, now: WallMs) -> Result<bool, LogFault> {
+        let Some(next) = self.segments.get(index + 1) else {
             return Ok(false);
         };
-        let decided = self.bounds.last_stable;
+        let stable = self.bounds.last_stable;
         #[cfg(feature = "mutants")]
-        let decided = match crate::mutants::cleaned_past_watermark() {
+        let stable = match crate::mutants::cleaned_past_watermark() {
             true => self.bounds.log_end,
-            false => decided,
+            false => stable,
         };
-        if decided.min(self.recovery_point) < next.base {
+        if stable.min(self.recovery_point) < next.base {
             return Ok(false);
         }
-        let (segment, lag_ms) = (&self.segments[place], self.config.compaction.lag_min_ms);
-        Ok(lag_ms == 0 || segment.size() == 0 || lag_ms <= age_ms(segment.last_time()?, now))
+        let (segment, lag_ms) = (&self.segments[index], self.config.compaction.min_lag_ms);
+        Ok(lag_ms == 0 || segment.size() == 0 || lag_ms <= age_ms(segment.largest_timestamp()?, now))
     }
 
-    fn overdue_ms(&self, place: usize, now: WallMs) -> Result<u64, LogFault> {
-        let segment = &self.segments[place];
-        match self.config.compaction.lag_max_ms.filter(|_| 0 < segment.size()) {
-            Some(lag_ms) => Ok(age_ms(segment.first_time()?, now).saturating_sub(lag_ms)),
+    fn overdue_ms(&self, index: usize, now: WallMs) -> Result<u64, LogFault> {
+        let segment = &self.segments[index];
+        match self.config.compaction.max_lag_ms.filter(|_| 0 < segment.size()) {
+            Some(lag_ms) => Ok(age_ms(segment.first_timestamp()?, now).saturating_sub(lag_ms)),
             None => Ok(0),
         }
     }
@@ -160,23 +171,24 @@ impl Log {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn begin_cleaning(
+    pub fn start_cleaning(
         &mut self,
         now: WallMs,
-        tombstones: Tombstones,
+        tombstones: TombstonePolicy,
         limits: CleanerLimits,
-    ) -> Result<Option<Cleaning>, LogFault> {
-        self.settle_renames()?;
-        let dirt = self.dirt(now, tombstones)?;
-        let Some(dirt) = dirt.filter(|dirt| dirt.due.is_some() && !self.cleanliness.is_being_cleaned())
+    ) -> Result<Option<CleaningPass>, LogFault> {
+        self.apply_pending_renames()?;
+        let cleanable = self.cleanable_range(now, tombstones)?;
+        let Some(cleanable) = cleanable
+            .filter(|cleanable| cleanable.reason.is_some() && !self.cleaner_state.is_being_cleaned())
         else {
             return Ok(None);
         };
-        let sources = self.segments.windows(2).map(|pair| Source {
+        let sources = self.segments.windows(2).map(|pair| SourceSegment {
             segment: pair[0].clone(),
             end: pair[1].base,
         });
-        Ok(Some(Cleaning::new(Order {
+        Ok(Some(CleaningPass::new(CleaningPlan {
             host: self.host.clone(),
             dir: self.dir.clone(),
             config: self.config.clone(),
@@ -185,20 +197,22 @@ impl Log {
             tombstones,
             segments: self.segments.clone().into(),
             sources: sources
-                .take_while(|source| source.end <= dirt.dirty.end)
+                .take_while(|source| source.end <= cleanable.dirty.end)
                 .collect(),
-            dirty: dirt.dirty,
-            producers: self.producers.last_words(self.bounds.high_watermark),
+            dirty: cleanable.dirty,
+            producers: self.producers.retained_batches(self.bounds.high_watermark),
             epochs: self.epochs.clone(),
-            wanted: self.cleanliness.wanted.clone(),
+            cancel_token: self.cleaner_state.cancel_token.clone(),
         })))
     }
 
     /// Takes note of a cleaning that is over, unless it was called off meanwhile.
-    pub fn cleaned(&mut self, cleaning: &Wanted, cleaned: &Cleaned) {
-        if self.cleanliness.wants(cleaning) {
-            self.cleanliness.upto = cleaned.upto;
-            self.cleanliness.horizon = cleaned.horizon.map_or(Horizon::None, Horizon::At);
+    pub fn finish_cleaning(&mut self, token: &CancelToken, stats: &CleanerStats) {
+        if self.cleaner_state.is_current(token) {
+            self.cleaner_state.first_dirty_offset = stats.end_offset;
+            self.cleaner_state.delete_horizon = stats
+                .delete_horizon
+                .map_or(DeleteHorizon::None, DeleteHorizon::At);
         }
     }
 }

@@ -4,14 +4,15 @@ use std::sync::Arc;
 
 use host::WallMs;
 
-use super::view::{Bounds, ReadView};
+use super::view::{LogBounds, ReadView};
 use crate::errors::LogFault;
 use crate::segment::Segment;
 use ids::Offset;
 
 /// Why a segment may go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RetentionRule {
+#[doc(alias = "SegmentDeletionReason")]
+pub enum DeletionReason {
     /// All its records are below the log start.
     LogStart,
     /// The log is larger than `retention.bytes` without it.
@@ -22,7 +23,7 @@ pub enum RetentionRule {
 
 /// `None` is no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Retention {
+pub struct RetentionLimits {
     /// `retention.bytes`.
     pub bytes: Option<u64>,
     /// `retention.ms`.
@@ -34,54 +35,57 @@ impl ReadView {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn expiring_bytes(&self, limits: Retention, now: WallMs) -> Result<u64, LogFault> {
-        let _no_renames = self.renaming.lock();
-        let seen = self.current.load();
-        let count = deletable(&seen.segments, seen.bounds, limits, now)?.len();
-        Ok(seen.segments[..count].iter().map(|it| u64::from(it.size())).sum())
+    pub fn expiring_bytes(&self, limits: RetentionLimits, now: WallMs) -> Result<u64, LogFault> {
+        let _no_renames = self.rename_lock.lock();
+        let snapshot = self.current.load();
+        let count = deletable_segments(&snapshot.segments, snapshot.bounds, limits, now)?.len();
+        Ok(snapshot.segments[..count]
+            .iter()
+            .map(|segment| u64::from(segment.size()))
+            .sum())
     }
 }
 
 /// The rules by which the oldest segments go, one per segment: all by log start, then by size, then by age.
-pub(super) fn deletable(
+pub(super) fn deletable_segments(
     segments: &[Arc<Segment>],
-    bounds: Bounds,
-    limits: Retention,
+    bounds: LogBounds,
+    limits: RetentionLimits,
     now: WallMs,
-) -> Result<Vec<RetentionRule>, LogFault> {
+) -> Result<Vec<DeletionReason>, LogFault> {
     let end_of =
-        |place: usize| -> Offset { segments.get(place + 1).map_or(bounds.log_end, |next| next.base) };
+        |index: usize| -> Offset { segments.get(index + 1).map_or(bounds.log_end, |next| next.base) };
     // Everything in it is committed, and it is not the empty last one.
-    let may_go = |place: usize| {
-        let segment = segments.get(place)?;
-        let is_empty_last = place + 1 == segments.len() && segment.size() == 0;
-        (end_of(place) <= bounds.high_watermark && !is_empty_last).then_some(segment)
+    let candidate = |index: usize| {
+        let segment = segments.get(index)?;
+        let is_empty_last = index + 1 == segments.len() && segment.size() == 0;
+        (end_of(index) <= bounds.high_watermark && !is_empty_last).then_some(segment)
     };
-    let mut rules = Vec::new();
+    let mut reasons = Vec::new();
     // The one that is written, too, once everything in it is deleted: it may be what fills the disk.
-    while may_go(rules.len()).is_some() && end_of(rules.len()) <= bounds.log_start {
-        rules.push(RetentionRule::LogStart);
+    while candidate(reasons.len()).is_some() && end_of(reasons.len()) <= bounds.log_start {
+        reasons.push(DeletionReason::LogStart);
     }
     if let Some(limit) = limits.bytes {
-        let mut left: u64 = segments[rules.len()..]
+        let mut remaining: u64 = segments[reasons.len()..]
             .iter()
             .map(|it| u64::from(it.size()))
             .sum();
-        while let Some(segment) = may_go(rules.len())
-            && let Some(rest) = left
+        while let Some(segment) = candidate(reasons.len())
+            && let Some(rest) = remaining
                 .checked_sub(segment.size().into())
                 .filter(|rest| limit <= *rest)
         {
-            left = rest;
-            rules.push(RetentionRule::Size);
+            remaining = rest;
+            reasons.push(DeletionReason::Size);
         }
     }
     if let Some(limit_ms) = limits.ms.map(|ms| i64::try_from(ms).unwrap_or(i64::MAX)) {
-        while let Some(segment) = may_go(rules.len())
-            && limit_ms < now.0.saturating_sub(segment.last_time()?)
+        while let Some(segment) = candidate(reasons.len())
+            && limit_ms < now.0.saturating_sub(segment.largest_timestamp()?)
         {
-            rules.push(RetentionRule::Age);
+            reasons.push(DeletionReason::Age);
         }
     }
-    Ok(rules)
+    Ok(reasons)
 }

@@ -30,73 +30,75 @@ use std::sync::{Arc, Mutex};
 use arc_swap::ArcSwap;
 use host::{OpenMode, WallMs};
 
-use self::cleanliness::Cleanliness;
-use self::syncs::{Syncs, Unsynced};
-use self::view::Snapshot;
+use self::cleanliness::CleanerState;
+use self::syncs::{SyncState, UnsyncedFiles};
+use self::view::LogSnapshot;
 use crate::checkpoint;
 use crate::config::LogConfig;
-use crate::epochs::EpochHistory;
+use crate::epochs::LeaderEpochCache;
 use crate::errors::LogFault;
-use crate::files::{LogHost, PARTITION_METADATA, write_whole};
-use crate::producers::{Guards, Producers};
+use crate::files::{LogHost, PARTITION_METADATA, replace_unsynced};
+use crate::producers::{ProducerStateTable, VerificationGuards};
 use crate::segment::Segment;
-use crate::segment::seals::Seals;
+use crate::segment::seals::TxnIndexChecksums;
 use ids::{LeaderEpoch, Offset, TopicId};
 
-pub(crate) use self::active::{Active, AgeFrom};
-pub use self::append::{AppendOutcome, Appended, FollowerAppended, LeaderAppend, SyncNeed};
-pub use self::copy::{CopyProgress, LogCopy, WholeCopy};
-pub use self::dirt::{Dirt, Due};
+pub(crate) use self::active::{ActiveSegment, RollTimestamp};
+pub use self::append::{AppendInfo, AppendOutcome, FollowerAppendInfo, LeaderAppendParams, SyncAction};
+pub use self::copy::{CompletedCopy, CopyProgress, FutureLog};
+pub use self::dirt::{CleanableRange, CleaningReason};
 pub(crate) use self::epochs_file::write_epochs;
-pub use self::expiry::{Retention, RetentionRule};
-pub use self::replace::Replaced;
+pub use self::expiry::{DeletionReason, RetentionLimits};
+pub use self::replace::ReplacedFiles;
 pub use self::retention::DeletedSegment;
 pub(crate) use self::small_files::read_snapshot;
-pub use self::sync::{SyncJob, Synced};
-pub(crate) use self::syncs::Names;
+pub use self::sync::{SyncJob, SyncReceipt};
+pub(crate) use self::syncs::DirState;
 pub use self::transactions::ActiveProducer;
-pub(crate) use self::validate::time_of;
-pub use self::validate::{Origin, ProduceVersionLimits, check_payload};
-pub use self::view::{AbortedTransaction, Bounds, FileSlice, FirstBatch, ReadView, TimestampedOffset};
+pub(crate) use self::validate::record_timestamp;
+pub use self::validate::{AppendOrigin, ProduceVersionLimits, check_payload};
+pub use self::view::{AbortedTransaction, FileSlice, FirstBatch, LogBounds, ReadView, TimestampedOffset};
 pub use self::writeback::Writeback;
 
 /// The log of one partition.
+#[doc(alias = "UnifiedLog")]
+#[doc(alias = "LocalLog")]
 pub struct Log {
     host: LogHost,
     dir: PathBuf,
     config: LogConfig,
-    topic: Option<TopicId>,
+    topic_id: Option<TopicId>,
     /// Oldest first, never empty; the last one is being written.
     segments: Vec<Arc<Segment>>,
-    active: Active,
-    bounds: Bounds,
+    active: ActiveSegment,
+    bounds: LogBounds,
     /// Everything before is durable.
     recovery_point: Offset,
-    epochs: Arc<EpochHistory>,
-    epochs_file: EpochsFile,
-    producers: Producers,
-    guards: Guards,
+    epochs: Arc<LeaderEpochCache>,
+    epoch_checkpoint: EpochCheckpointState,
+    producers: ProducerStateTable,
+    guards: VerificationGuards,
     /// What `txnindex-checkpoint` says.
-    seals: Seals,
+    txn_checksums: TxnIndexChecksums,
     /// The newest snapshot of the producers stands at this offset.
-    snapshot_at: Option<Offset>,
-    unsynced: Unsynced,
+    snapshot_offset: Option<Offset>,
+    unsynced: UnsyncedFiles,
     /// Raised when something is cut off: what was synced before then says nothing about what comes after.
-    timeline: u64,
-    identity: Identity,
-    small_files: SmallFiles,
-    syncs: Arc<Syncs>,
-    cleanliness: Cleanliness,
+    generation: u64,
+    identity_state: IdentityState,
+    sidecar_state: SidecarState,
+    sync_state: Arc<SyncState>,
+    cleaner_state: CleanerState,
     /// What a replacement of segments still has to do, in order; nothing, unless the disk refused.
-    renames: VecDeque<Rename>,
-    published: Arc<ArcSwap<Snapshot>>,
+    pending_renames: VecDeque<PendingRename>,
+    published: Arc<ArcSwap<LogSnapshot>>,
     /// Held while the directory has another name than readers know.
-    renaming: Arc<Mutex<()>>,
+    rename_lock: Arc<Mutex<()>>,
 }
 
 /// How safe it is whose directory this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Identity {
+enum IdentityState {
     /// A power loss may take it, and with it nothing else.
     Written,
     Durable,
@@ -104,20 +106,20 @@ enum Identity {
 
 /// What `leader-epoch-checkpoint` says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum EpochsFile {
+pub(crate) enum EpochCheckpointState {
     /// Every epoch, or at least every one that has a record.
     Current,
     /// It lacks the newest epoch, which has no record yet, or what a full disk had no room for.
-    Behind,
+    Stale,
 }
 
 /// Whether the disk has the small files once they are synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SmallFiles {
+enum SidecarState {
     /// It has.
-    AsWritten,
+    Trusted,
     /// An earlier process wrote them, and a sync of its may have failed: only what is written again can be synced.
-    InDoubt,
+    NeedsRewrite,
 }
 
 impl std::fmt::Debug for Log {
@@ -131,7 +133,7 @@ impl std::fmt::Debug for Log {
 
 /// A file that is still to get its name.
 #[derive(Debug)]
-struct Rename {
+struct PendingRename {
     from: PathBuf,
     to: PathBuf,
 }
@@ -152,41 +154,45 @@ impl Log {
         let disk = &*host.disk;
         disk.create_dir_all(dir).map_err(LogFault::io("create", dir))?;
         let identity = dir.join(PARTITION_METADATA);
-        write_whole(disk, &identity, checkpoint::write_topic(topic).as_bytes())?;
+        replace_unsynced(
+            disk,
+            &identity,
+            checkpoint::format_partition_metadata(topic).as_bytes(),
+        )?;
         let first = Segment::create(&host.disk, dir, Offset::ZERO)?;
-        let active = Active::new(host, &config, AgeFrom::Empty, now);
-        Ok(Log::assemble(LogParts {
+        let active = ActiveSegment::new(host, &config, RollTimestamp::Empty, now);
+        Ok(Log::from_parts(LogParts {
             host: host.clone(),
             dir: dir.to_owned(),
             config,
-            topic: Some(topic),
+            topic_id: Some(topic),
             segments: vec![Arc::new(first)],
             active,
-            bounds: Bounds {
+            bounds: LogBounds {
                 log_start: Offset::ZERO,
                 last_stable: Offset::ZERO,
                 high_watermark: Offset::ZERO,
                 log_end: Offset::ZERO,
             },
             recovery_point: Offset::ZERO,
-            epochs: EpochHistory::default(),
-            epochs_file: EpochsFile::Current,
-            producers: Producers::default(),
-            seals: Seals::new(),
-            snapshot_at: None,
-            names: Names::Changed,
+            epochs: LeaderEpochCache::default(),
+            epoch_checkpoint: EpochCheckpointState::Current,
+            producers: ProducerStateTable::default(),
+            txn_checksums: TxnIndexChecksums::new(),
+            snapshot_offset: None,
+            dir_state: DirState::Changed,
         }))
     }
 
     /// Makes durable whose directory it is, where nothing was written into it yet.
-    fn save_identity(&mut self) -> Result<(), LogFault> {
-        if self.identity == Identity::Durable {
+    fn sync_identity(&mut self) -> Result<(), LogFault> {
+        if self.identity_state == IdentityState::Durable {
             return Ok(());
         }
         let path = self.dir.join(PARTITION_METADATA);
         // An earlier process may have had a failed sync, and what is read may never have been on the disk.
-        if self.small_files == SmallFiles::InDoubt {
-            self.rewrite_small_file(path.clone())?;
+        if self.sidecar_state == SidecarState::NeedsRewrite {
+            self.rewrite_sidecar_file(path.clone())?;
         }
         let disk = &*self.host.disk;
         match disk.open(&path, OpenMode::Write) {
@@ -194,7 +200,7 @@ impl Log {
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
             opened => opened
                 .and_then(|file| file.sync_data())
-                .inspect_err(|_| self.small_files = SmallFiles::InDoubt)
+                .inspect_err(|_| self.sidecar_state = SidecarState::NeedsRewrite)
                 .map_err(LogFault::io("sync", &path))?,
         }
         disk.sync_dir(&self.dir)
@@ -202,19 +208,19 @@ impl Log {
         if let Some(parent) = self.dir.parent() {
             disk.sync_dir(parent).map_err(LogFault::io("sync", parent))?;
         }
-        self.identity = Identity::Durable;
+        self.identity_state = IdentityState::Durable;
         Ok(())
     }
 
-    pub(crate) fn assemble(parts: LogParts) -> Log {
+    pub(crate) fn from_parts(parts: LogParts) -> Log {
         let epochs = Arc::new(parts.epochs);
         // Whatever has a record had its identity made durable before.
         let identity = match parts.segments.iter().all(|segment| segment.size() == 0) {
-            true => Identity::Written,
-            false => Identity::Durable,
+            true => IdentityState::Written,
+            false => IdentityState::Durable,
         };
         let end_position = parts.segments[parts.segments.len() - 1].size();
-        let snapshot = Snapshot {
+        let snapshot = LogSnapshot {
             segments: parts.segments.clone().into(),
             bounds: parts.bounds,
             end_position,
@@ -224,35 +230,35 @@ impl Log {
             host: parts.host,
             dir: parts.dir,
             config: parts.config,
-            topic: parts.topic,
+            topic_id: parts.topic_id,
             segments: parts.segments,
             active: parts.active,
             bounds: parts.bounds,
             recovery_point: parts.recovery_point,
             epochs,
-            epochs_file: parts.epochs_file,
+            epoch_checkpoint: parts.epoch_checkpoint,
             producers: parts.producers,
-            guards: Guards::default(),
-            seals: parts.seals,
-            unsynced: Unsynced {
-                names: parts.names,
-                ..Unsynced::default()
+            guards: VerificationGuards::default(),
+            txn_checksums: parts.txn_checksums,
+            unsynced: UnsyncedFiles {
+                dir_state: parts.dir_state,
+                ..UnsyncedFiles::default()
             },
-            snapshot_at: parts.snapshot_at,
-            timeline: 0,
-            identity,
-            small_files: SmallFiles::AsWritten,
-            syncs: Arc::default(),
-            cleanliness: Cleanliness::default(),
-            renames: VecDeque::new(),
+            snapshot_offset: parts.snapshot_offset,
+            generation: 0,
+            identity_state: identity,
+            sidecar_state: SidecarState::Trusted,
+            sync_state: Arc::default(),
+            cleaner_state: CleanerState::default(),
+            pending_renames: VecDeque::new(),
             published: Arc::new(ArcSwap::from_pointee(snapshot)),
-            renaming: Arc::default(),
+            rename_lock: Arc::default(),
         }
     }
 
     /// The topic that the directory belongs to; `None` if its `partition.metadata` is missing or unreadable.
-    pub fn topic(&self) -> Option<TopicId> {
-        self.topic
+    pub fn topic_id(&self) -> Option<TopicId> {
+        self.topic_id
     }
 
     /// The directory.
@@ -266,9 +272,9 @@ impl Log {
     }
 
     /// Replaces the configuration; it counts from the next append. A cleaning by other rules ends (BC-101).
-    pub fn configure(&mut self, config: LogConfig) {
+    pub fn update_config(&mut self, config: LogConfig) {
         if (config.cleanup, config.compaction) != (self.config.cleanup, self.config.compaction) {
-            self.cleanliness.call_off();
+            self.cleaner_state.abort();
         }
         self.config = config;
     }
@@ -277,12 +283,12 @@ impl Log {
     pub fn view(&self) -> ReadView {
         ReadView {
             current: self.published.clone(),
-            renaming: self.renaming.clone(),
+            rename_lock: self.rename_lock.clone(),
         }
     }
 
     /// All bounds.
-    pub fn bounds(&self) -> Bounds {
+    pub fn bounds(&self) -> LogBounds {
         self.bounds
     }
 
@@ -306,8 +312,8 @@ impl Log {
         self.epochs.latest()
     }
 
-    fn note_unsynced(&mut self, path: PathBuf) {
-        self.unsynced.names = Names::Changed;
+    fn mark_unsynced(&mut self, path: PathBuf) {
+        self.unsynced.dir_state = DirState::Changed;
         if !self.unsynced.paths.contains(&path) {
             self.unsynced.paths.push(path);
         }
@@ -328,16 +334,16 @@ impl Log {
         );
         self.bounds.high_watermark = high_watermark;
         self.bounds.last_stable = last_stable;
-        self.producers.settle(high_watermark);
-        self.publish_now();
+        self.producers.on_high_watermark(high_watermark);
+        self.publish_snapshot();
     }
 
     /// The last stable offset under a watermark: before the first transaction that is open, or that was decided at or
     /// behind the watermark; at least the log start (F-7).
-    pub fn last_stable_below(&self, high_watermark: Offset) -> Offset {
+    pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         let unstable = self
             .producers
-            .first_unstable(high_watermark)
+            .first_unstable_offset(high_watermark)
             .unwrap_or(high_watermark);
         #[cfg(feature = "mutants")]
         if crate::mutants::stable_past_open_transaction() {
@@ -348,22 +354,22 @@ impl Log {
             .max(self.bounds.log_start.min(high_watermark))
     }
 
-    fn publish_now(&self) {
-        let shown = self.published.load();
-        let same = shown.segments.len() == self.segments.len()
-            && shown
+    fn publish_snapshot(&self) {
+        let published = self.published.load();
+        let same = published.segments.len() == self.segments.len()
+            && published
                 .segments
                 .iter()
                 .zip(&self.segments)
                 .all(|(a, b)| Arc::ptr_eq(a, b));
-        self.show(match same {
-            true => shown.segments.clone(),
+        self.publish_segments(match same {
+            true => published.segments.clone(),
             false => self.segments.clone().into(),
         });
     }
 
-    fn show(&self, segments: Arc<[Arc<Segment>]>) {
-        self.published.store(Arc::new(Snapshot {
+    fn publish_segments(&self, segments: Arc<[Arc<Segment>]>) {
+        self.published.store(Arc::new(LogSnapshot {
             segments,
             bounds: self.bounds,
             end_position: self.active_segment().size(),
@@ -382,7 +388,7 @@ impl Log {
     }
 
     /// Whether a file of a segment is open.
-    pub fn holds_files(&self) -> bool {
+    pub fn has_open_files(&self) -> bool {
         self.segments.iter().any(|segment| segment.log.is_open())
     }
 
@@ -391,7 +397,7 @@ impl Log {
     ///
     /// # Errors
     /// The same.
-    pub fn release_opened(&mut self) -> Result<(), LogFault> {
+    pub fn release_after_open(&mut self) -> Result<(), LogFault> {
         match self.segments.as_slice() {
             [only] if only.is_short() => only.release(),
             _ => self.release_idle()?,
@@ -405,7 +411,7 @@ impl Log {
     /// Faults of the disk: index entries are written first. Those that a full disk has no room for stay in memory; every
     /// handle is given back all the same.
     pub fn release_idle(&mut self) -> Result<(), LogFault> {
-        self.settle_renames()?;
+        self.apply_pending_renames()?;
         let mut released = Ok(());
         for segment in &self.segments {
             let unloaded = segment.unload();
@@ -421,15 +427,15 @@ pub(crate) struct LogParts {
     pub host: LogHost,
     pub dir: PathBuf,
     pub config: LogConfig,
-    pub topic: Option<TopicId>,
+    pub topic_id: Option<TopicId>,
     pub segments: Vec<Arc<Segment>>,
-    pub active: Active,
-    pub bounds: Bounds,
+    pub active: ActiveSegment,
+    pub bounds: LogBounds,
     pub recovery_point: Offset,
-    pub epochs: EpochHistory,
-    pub epochs_file: EpochsFile,
-    pub producers: Producers,
-    pub seals: Seals,
-    pub snapshot_at: Option<Offset>,
-    pub names: Names,
+    pub epochs: LeaderEpochCache,
+    pub epoch_checkpoint: EpochCheckpointState,
+    pub producers: ProducerStateTable,
+    pub txn_checksums: TxnIndexChecksums,
+    pub snapshot_offset: Option<Offset>,
+    pub dir_state: DirState,
 }

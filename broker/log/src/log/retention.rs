@@ -6,10 +6,10 @@ use std::path::PathBuf;
 
 use host::WallMs;
 
-use super::expiry::{Retention, RetentionRule, deletable};
-use super::{Log, Names};
+use super::expiry::{DeletionReason, RetentionLimits, deletable_segments};
+use super::{DirState, Log};
 use crate::errors::{LogFault, ReadError};
-use crate::files::{DELETED, file_name, with_ending};
+use crate::files::{DELETED, file_name, with_suffix};
 use crate::segment::Segment;
 use ids::Offset;
 
@@ -21,7 +21,7 @@ pub struct DeletedSegment {
     /// Its size.
     pub size_bytes: u32,
     /// Why it went.
-    pub rule: RetentionRule,
+    pub reason: DeletionReason,
     /// Its files, renamed; to be removed after `file.delete.delay.ms`.
     pub paths: Vec<PathBuf>,
 }
@@ -33,48 +33,48 @@ impl Log {
     /// # Errors
     /// Faults of the disk.
     pub fn delete_old_segments(&mut self, now: WallMs) -> Result<Vec<DeletedSegment>, LogFault> {
-        if self.cleanliness.is_being_cleaned() {
+        if self.cleaner_state.is_being_cleaned() {
             return Ok(Vec::new());
         }
-        self.settle_renames()?;
+        self.apply_pending_renames()?;
         let limits = match self.config.cleanup.deletes() {
-            true => Retention {
+            true => RetentionLimits {
                 bytes: self.config.retention_bytes,
                 ms: self.config.retention_ms,
             },
-            false => Retention::default(),
+            false => RetentionLimits::default(),
         };
-        let mut rules = deletable(&self.segments, self.bounds, limits, now)?;
-        if rules.len() == self.segments.len() {
-            match self.leave_segment(now) {
+        let mut reasons = deletable_segments(&self.segments, self.bounds, limits, now)?;
+        if reasons.len() == self.segments.len() {
+            match self.roll_for_deletion(now) {
                 // On a full disk the others go all the same: that makes room for it.
-                Err(fault) if fault.passes() => drop(rules.pop()),
+                Err(fault) if fault.is_retriable() => drop(reasons.pop()),
                 rolled => rolled?,
             }
         }
-        if rules.is_empty() {
+        if reasons.is_empty() {
             return Ok(Vec::new());
         }
-        let first_kept = self.segments[rules.len()].base;
+        let first_kept = self.segments[reasons.len()].base;
         let start = self
             .bounds
             .log_start
             .max(first_kept)
             .min(self.bounds.high_watermark);
-        match self.raise_log_start(start) {
+        match self.increment_log_start(start) {
             Ok(_) => {}
             Err(ReadError::Fault(fault)) => return Err(fault),
             Err(e) => unreachable!("only committed segments are deletable: {e}"),
         }
-        let gone: Vec<_> = self.segments.drain(..rules.len()).collect();
-        self.publish_now();
+        let removed: Vec<_> = self.segments.drain(..reasons.len()).collect();
+        self.publish_snapshot();
         let mut deleted = Vec::new();
-        for (segment, rule) in gone.iter().zip(rules) {
+        for (segment, reason) in removed.iter().zip(reasons) {
             let paths = self.rename_segment_files(segment)?;
             deleted.push(DeletedSegment {
                 base: segment.base,
                 size_bytes: segment.size(),
-                rule,
+                reason,
                 paths,
             });
         }
@@ -83,14 +83,14 @@ impl Log {
 
     /// Renames the files of a segment that is no longer part of the log; readers that have them open go on.
     fn rename_segment_files(&mut self, segment: &Segment) -> Result<Vec<PathBuf>, LogFault> {
-        self.unsynced.names = Names::Changed;
+        self.unsynced.dir_state = DirState::Changed;
         let snapshot = self.dir.join(file_name(segment.base, ".snapshot"));
         let mut renamed = Vec::new();
         for path in Segment::paths(&self.dir, segment.base)
             .into_iter()
             .chain([snapshot])
         {
-            let deleted = with_ending(&path, DELETED);
+            let deleted = with_suffix(&path, DELETED);
             match self.host.disk.rename(&path, &deleted) {
                 Ok(()) => renamed.push(deleted),
                 Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}

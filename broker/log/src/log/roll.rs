@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use host::WallMs;
 
-use super::active::{Active, AgeFrom};
-use super::{Log, Names};
+use super::active::{ActiveSegment, RollTimestamp};
+use super::{DirState, Log};
 use crate::errors::LogFault;
 use crate::joints;
 use crate::segment::{ReadAhead, Segment};
@@ -20,7 +20,7 @@ pub(super) enum Rolled {
 
 impl Log {
     /// Begins a new segment if the batches from `first` to `last` do not belong into this one.
-    pub(super) fn roll_if_due(
+    pub(super) fn maybe_roll(
         &mut self,
         first: Offset,
         last: Offset,
@@ -34,8 +34,12 @@ impl Log {
             return Ok(Rolled::No);
         }
         let full = u64::from(self.config.segment_bytes) < u64::from(segment.size()) + u64::from(size);
-        let wide = i64::from(i32::MAX) < last.0 - segment.base.0;
-        if !(full || wide || self.indexes_full(&segment) || self.is_old(&segment, max_timestamp, now)?) {
+        let offset_overflows = i64::from(i32::MAX) < last.0 - segment.base.0;
+        if !(full
+            || offset_overflows
+            || self.indexes_full(&segment)
+            || self.is_roll_time_reached(&segment, max_timestamp, now)?)
+        {
             return Ok(Rolled::No);
         }
         self.roll(first, now)?;
@@ -44,62 +48,69 @@ impl Log {
 
     fn indexes_full(&self, segment: &Segment) -> bool {
         let limit = self.config.segment_index_bytes as usize;
-        let lookups = segment.lookups();
+        let indexes = segment.indexes();
         // One place is kept for the time entry that is written when the segment ends.
-        limit / 8 <= lookups.offsets.count() || limit / 12 <= lookups.times.count() + 1
+        limit / 8 <= indexes.offsets.count() || limit / 12 <= indexes.times.count() + 1
     }
 
-    fn is_old(&mut self, segment: &Segment, max_timestamp: i64, now: WallMs) -> Result<bool, LogFault> {
+    fn is_roll_time_reached(
+        &mut self,
+        segment: &Segment,
+        max_timestamp: i64,
+        now: WallMs,
+    ) -> Result<bool, LogFault> {
         if segment.size() == 0 {
             return Ok(false);
         }
-        if self.active.age_from == AgeFrom::Unknown {
-            let mut scanner = segment.scan(0, segment.size(), ReadAhead::Little)?;
-            let first = scanner.next_header().map_err(|stop| stop.into_fault())?;
-            self.active.age_from = first.map_or(AgeFrom::Empty, |f| AgeFrom::Record(f.header.max_timestamp));
+        if self.active.roll_timestamp == RollTimestamp::Unknown {
+            let mut scanner = segment.scan(0, segment.size(), ReadAhead::Small)?;
+            let first = scanner.next_header().map_err(|error| error.into_fault())?;
+            self.active.roll_timestamp = first.map_or(RollTimestamp::Empty, |f| {
+                RollTimestamp::Record(f.header.max_timestamp)
+            });
         }
-        let age_ms = match self.active.age_from {
-            AgeFrom::Record(since) if 0 <= since => max_timestamp.saturating_sub(since),
+        let age_ms = match self.active.roll_timestamp {
+            RollTimestamp::Record(since) if 0 <= since => max_timestamp.saturating_sub(since),
             _ => now.0.saturating_sub(self.active.created.0),
         };
-        let lag_max_ms = self
+        let max_lag_ms = self
             .config
             .compaction
-            .lag_max_ms
+            .max_lag_ms
             .filter(|_| self.config.cleanup.compacts());
-        let limit_ms = self.config.segment_ms.min(lag_max_ms.unwrap_or(u64::MAX));
+        let limit_ms = self.config.segment_ms.min(max_lag_ms.unwrap_or(u64::MAX));
         let limit_ms = limit_ms.saturating_sub(self.active.jitter_ms);
         Ok(i64::try_from(limit_ms).unwrap_or(i64::MAX) < age_ms)
     }
 
     /// Ends the active segment and begins one at `base`.
     pub(super) fn roll(&mut self, base: Offset, now: WallMs) -> Result<(), LogFault> {
-        let ending = self.active_segment().clone();
-        ending.unload()?;
-        self.snapshot_producers()?;
-        self.seal_aborted()?;
+        let previous = self.active_segment().clone();
+        previous.unload()?;
+        self.take_producer_snapshot()?;
+        self.checkpoint_txn_indexes()?;
         if self.recovery_point < base && base == self.bounds.log_end {
-            joints::note(&*self.host.disk, &self.dir, base)?;
+            joints::create(&*self.host.disk, &self.dir, base)?;
         }
-        self.begin_segment(base, now)
+        self.create_segment(base, now)
     }
 
     /// Begins a segment behind one that is about to be deleted. That one needs no index any more; and where there is no room to
     /// write the producers down, that is done when the log is closed.
-    pub(super) fn leave_segment(&mut self, now: WallMs) -> Result<(), LogFault> {
-        match self.snapshot_producers() {
-            Err(fault) if fault.passes() => {}
+    pub(super) fn roll_for_deletion(&mut self, now: WallMs) -> Result<(), LogFault> {
+        match self.take_producer_snapshot() {
+            Err(fault) if fault.is_retriable() => {}
             written => written?,
         }
-        self.begin_segment(self.bounds.log_end, now)
+        self.create_segment(self.bounds.log_end, now)
     }
 
-    fn begin_segment(&mut self, base: Offset, now: WallMs) -> Result<(), LogFault> {
-        let begun = Segment::create(&self.host.disk, &self.dir, base)?;
-        self.unsynced.names = Names::Changed;
-        self.segments.push(Arc::new(begun));
-        self.active = Active::new(&self.host, &self.config, AgeFrom::Empty, now);
-        self.publish_now();
+    fn create_segment(&mut self, base: Offset, now: WallMs) -> Result<(), LogFault> {
+        let created = Segment::create(&self.host.disk, &self.dir, base)?;
+        self.unsynced.dir_state = DirState::Changed;
+        self.segments.push(Arc::new(created));
+        self.active = ActiveSegment::new(&self.host, &self.config, RollTimestamp::Empty, now);
+        self.publish_snapshot();
         Ok(())
     }
 }

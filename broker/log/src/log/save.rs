@@ -9,58 +9,58 @@
 
 use std::sync::Arc;
 
-use super::{Identity, Log, SmallFiles};
+use super::{IdentityState, Log, SidecarState};
 use crate::errors::LogFault;
-use crate::segment::{ReadAhead, ScanStop, Segment};
+use crate::segment::{ReadAhead, ScanError, Segment};
 use ids::Offset;
 
 /// So much is written at a time. No page of Linux is larger, and all lie at multiples of their size.
-const PIECE_BYTES: u64 = 2 << 20;
+const CHUNK_BYTES: u64 = 2 << 20;
 
 impl Log {
     /// Whether a sync of this log failed: what was written since the recovery point may not be on the disk, whatever later
-    /// syncs say. Only [`Log::save_again`] ends that, or the next start.
-    pub fn is_in_doubt(&self) -> bool {
-        self.syncs.has_failed()
+    /// syncs say. Only [`Log::rewrite_unsynced`] ends that, or the next start.
+    pub fn needs_rewrite(&self) -> bool {
+        self.sync_state.has_failed()
     }
 
     /// Makes everything durable after a sync that failed: writes it again and syncs it. For one that failed because something
     /// ran out, which comes back.
     ///
     /// # Errors
-    /// The disk's; the log then is in doubt as before. `Damaged` where the pages are gone: the next start cuts there.
-    pub fn save_again(&mut self) -> Result<(), LogFault> {
+    /// The disk's; the log then is in doubt as before. `Corrupt` where the pages are gone: the next start cuts there.
+    pub fn rewrite_unsynced(&mut self) -> Result<(), LogFault> {
         // Of what syncs say that are on their way nothing counts any more.
-        self.timeline += 1;
-        self.small_files = SmallFiles::InDoubt;
+        self.generation += 1;
+        self.sidecar_state = SidecarState::NeedsRewrite;
         for segment in &self.segments[self.first_unsynced()..] {
-            segment.write_indexes_again()?;
+            segment.rewrite_indexes()?;
         }
-        self.save_records()?;
-        self.syncs = Arc::new(self.syncs.after_rewrite());
-        let saved = self.sync_job().and_then(|job| match job {
-            Some(job) => job.run().map(|synced| self.synced(synced)),
+        self.rewrite_records()?;
+        self.sync_state = Arc::new(self.sync_state.after_rewrite());
+        let result = self.sync_job().and_then(|job| match job {
+            Some(job) => job.run().map(|synced| self.finish_sync(synced)),
             None => Ok(()),
         });
-        if saved.is_err() {
-            self.syncs.fail();
+        if result.is_err() {
+            self.sync_state.mark_failed();
         }
-        saved
+        result
     }
 
     /// Makes safe what a start found, before anybody sees it, unless it follows an orderly stop: then there is no point to
     /// recover from. Where nothing lies behind that point, nothing is written: there may be ten thousand such logs.
-    pub(crate) fn save_recovered(
+    pub(crate) fn rewrite_recovered(
         &mut self,
         from: Option<Offset>,
-        tail_was_cut: bool,
+        tail_truncated: bool,
     ) -> Result<(), LogFault> {
-        let is_checked = from.is_some_and(|from| tail_was_cut || from < self.bounds.log_end);
-        if is_checked || (from.is_some() && self.identity == Identity::Written) {
-            self.small_files = SmallFiles::InDoubt;
+        let is_checked = from.is_some_and(|from| tail_truncated || from < self.bounds.log_end);
+        if is_checked || (from.is_some() && self.identity_state == IdentityState::Written) {
+            self.sidecar_state = SidecarState::NeedsRewrite;
         }
         if is_checked {
-            self.save_records()?;
+            self.rewrite_records()?;
         }
         self.segments.iter().for_each(|segment| segment.release());
         Ok(())
@@ -68,7 +68,7 @@ impl Log {
 
     /// Writes the records behind the recovery point again, and syncs them. The recovery point stays: the small files and the
     /// indexes follow with the next sync job, and a start before that makes them again.
-    pub(crate) fn save_records(&mut self) -> Result<(), LogFault> {
+    pub(crate) fn rewrite_records(&mut self) -> Result<(), LogFault> {
         #[cfg(feature = "mutants")]
         if crate::mutants::unsynced_trusted_after_restart() {
             return Ok(());
@@ -76,7 +76,7 @@ impl Log {
         for segment in &self.segments[self.first_unsynced()..] {
             // A handle from before may have been told of a failure already, or not yet.
             segment.log.release();
-            write_again(segment, self.recovery_point)?;
+            rewrite_segment(segment, self.recovery_point)?;
         }
         self.host
             .disk
@@ -86,46 +86,48 @@ impl Log {
 
     /// The place of the oldest segment that may have something behind the recovery point.
     pub(super) fn first_unsynced(&self) -> usize {
-        let begun = self
+        let count = self
             .segments
             .partition_point(|segment| segment.base <= self.recovery_point);
-        begun.saturating_sub(1)
+        count.saturating_sub(1)
     }
 }
 
 /// Only a page that was forgotten is written as a new one: ext4 has no place on the disk for one that it failed to write, and
 /// writes it to nowhere, without a word. So each piece is taken into memory first.
-fn write_again(segment: &Segment, from: Offset) -> Result<(), LogFault> {
-    let first = segment.find(from, segment.size()).map_err(ScanStop::into_fault)?;
+fn rewrite_segment(segment: &Segment, from: Offset) -> Result<(), LogFault> {
+    let first = segment
+        .find(from, segment.size())
+        .map_err(ScanError::into_fault)?;
     let (file, path, size) = (segment.log.get()?, segment.log.path(), u64::from(segment.size()));
-    let mut at = first.map_or(size, |batch| {
-        u64::from(batch.position) / PIECE_BYTES * PIECE_BYTES
+    let mut position = first.map_or(size, |batch| {
+        u64::from(batch.position) / CHUNK_BYTES * CHUNK_BYTES
     });
-    let mut piece = Vec::new();
-    while at < size {
-        piece.resize(PIECE_BYTES.min(size - at) as usize, 0);
-        file.read_exact_at(&mut piece, at)
+    let mut chunk = Vec::new();
+    while position < size {
+        chunk.resize(CHUNK_BYTES.min(size - position) as usize, 0);
+        file.read_exact_at(&mut chunk, position)
             .map_err(LogFault::io("read", path))?;
-        file.evict_page_cache(at, PIECE_BYTES)
-            .and_then(|()| file.write_at(&piece, at))
+        file.evict_page_cache(position, CHUNK_BYTES)
+            .and_then(|()| file.write_at(&chunk, position))
             .map_err(LogFault::io("write again", path))?;
-        at += piece.len() as u64;
+        position += chunk.len() as u64;
     }
     file.sync_data().map_err(LogFault::io("sync", path))?;
     match first {
-        Some(first) => check(segment, first.position),
+        Some(first) => verify_checksums(segment, first.position),
         None => Ok(()),
     }
 }
 
 /// What was written again may have been read from the disk since it was checked.
-fn check(segment: &Segment, from: u32) -> Result<(), LogFault> {
-    let mut scanner = segment.scan(from, segment.size(), ReadAhead::Much)?;
-    while let Some((position, batch)) = scanner.next_batch().map_err(ScanStop::into_fault)? {
-        batch.check().map_err(|e| LogFault::Damaged {
+fn verify_checksums(segment: &Segment, from: u32) -> Result<(), LogFault> {
+    let mut scanner = segment.scan(from, segment.size(), ReadAhead::Large)?;
+    while let Some((position, batch)) = scanner.next_batch().map_err(ScanError::into_fault)? {
+        batch.check().map_err(|e| LogFault::Corrupt {
             path: segment.log.path().to_owned(),
             position,
-            what: e.to_string(),
+            reason: e.to_string(),
         })?;
     }
     Ok(())

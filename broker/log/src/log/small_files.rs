@@ -9,15 +9,15 @@ use std::path::{Path, PathBuf};
 use host::{Disk, OpenMode};
 
 use super::epochs_file::write_epochs;
-use super::{Identity, Log, SmallFiles};
+use super::{IdentityState, Log, SidecarState};
 use crate::errors::LogFault;
-use crate::files::{PARTITION_METADATA, file_name, write_whole};
-use crate::producers::{Producers, snapshot};
+use crate::files::{PARTITION_METADATA, file_name, replace_unsynced};
+use crate::producers::{ProducerStateTable, snapshot};
 use crate::segment::seals;
 
 /// The producers that a file remembers; `None` if it is missing or not as it was written.
-pub(crate) fn read_snapshot(disk: &dyn Disk, path: &Path) -> Result<Option<Producers>, LogFault> {
-    match disk.read_file(path, snapshot::SNAPSHOT_BYTES_MAX) {
+pub(crate) fn read_snapshot(disk: &dyn Disk, path: &Path) -> Result<Option<ProducerStateTable>, LogFault> {
+    match disk.read_file(path, snapshot::MAX_SNAPSHOT_BYTES) {
         Ok(bytes) => Ok(snapshot::decode(&bytes)),
         Err(e)
             if [
@@ -35,54 +35,54 @@ pub(crate) fn read_snapshot(disk: &dyn Disk, path: &Path) -> Result<Option<Produ
 
 impl Log {
     /// Writes the producers down as they are at the log end (T-10).
-    pub(super) fn snapshot_producers(&mut self) -> Result<(), LogFault> {
+    pub(super) fn take_producer_snapshot(&mut self) -> Result<(), LogFault> {
         let path = self.dir.join(file_name(self.bounds.log_end, ".snapshot"));
         let bytes = snapshot::encode(&self.producers);
-        write_whole(&*self.host.disk, &path, &bytes)?;
-        self.note_unsynced(path);
-        self.snapshot_at = Some(self.bounds.log_end);
+        replace_unsynced(&*self.host.disk, &path, &bytes)?;
+        self.mark_unsynced(path);
+        self.snapshot_offset = Some(self.bounds.log_end);
         Ok(())
     }
 
     /// Writes down by what the next start knows the indexes of aborted transactions again. It can do without.
-    pub(crate) fn seal_aborted(&mut self) -> Result<(), LogFault> {
-        let sealed = seals::of(&self.segments).and_then(|now| {
-            if now != self.seals {
-                seals::write(&*self.host.disk, &self.dir, &now)?;
-                self.seals = now;
+    pub(crate) fn checkpoint_txn_indexes(&mut self) -> Result<(), LogFault> {
+        let result = seals::compute(&self.segments).and_then(|current| {
+            if current != self.txn_checksums {
+                seals::write(&*self.host.disk, &self.dir, &current)?;
+                self.txn_checksums = current;
             }
             Ok(())
         });
-        match sealed {
-            Err(fault) if fault.passes() => Ok(()),
-            sealed => sealed,
+        match result {
+            Err(fault) if fault.is_retriable() => Ok(()),
+            result => result,
         }
     }
 
     /// Writes everything again that the next start would read below the recovery point, if that is in doubt.
-    pub(super) fn settle_small_files(&mut self) -> Result<(), LogFault> {
+    pub(super) fn rewrite_sidecar_files(&mut self) -> Result<(), LogFault> {
         // With a log that has no record nothing is lost, and its first one sees to the rest.
-        if self.small_files == SmallFiles::AsWritten || self.identity == Identity::Written {
+        if self.sidecar_state == SidecarState::Trusted || self.identity_state == IdentityState::Written {
             return Ok(());
         }
-        self.rewrite_small_file(self.dir.join(PARTITION_METADATA))?;
+        self.rewrite_sidecar_file(self.dir.join(PARTITION_METADATA))?;
         let epochs = write_epochs(&*self.host.disk, &self.dir, &self.epochs)?;
-        self.note_unsynced(epochs);
-        for at in self.snapshots()? {
+        self.mark_unsynced(epochs);
+        for offset in self.snapshot_offsets()? {
             // Older ones were synced before the recovery point passed them.
-            if self.recovery_point <= at {
-                self.rewrite_small_file(self.dir.join(file_name(at, ".snapshot")))?;
+            if self.recovery_point <= offset {
+                self.rewrite_sidecar_file(self.dir.join(file_name(offset, ".snapshot")))?;
             }
         }
-        self.small_files = SmallFiles::AsWritten;
+        self.sidecar_state = SidecarState::Trusted;
         Ok(())
     }
 
     /// Writes a file again with its own contents, so that the next sync cannot skip it. The write is in place: a renamed
     /// copy is empty after a power loss, and a log without its topic ID is treated as a stray.
-    pub(super) fn rewrite_small_file(&mut self, path: PathBuf) -> Result<(), LogFault> {
+    pub(super) fn rewrite_sidecar_file(&mut self, path: PathBuf) -> Result<(), LogFault> {
         let disk = &*self.host.disk;
-        let bytes = match disk.read_file(&path, snapshot::SNAPSHOT_BYTES_MAX) {
+        let bytes = match disk.read_file(&path, snapshot::MAX_SNAPSHOT_BYTES) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
             read => read.map_err(LogFault::io("read", &path))?,
         };
@@ -93,7 +93,7 @@ impl Log {
         file.evict_page_cache(0, 0)
             .and_then(|()| file.write_at(&bytes, 0))
             .map_err(LogFault::io("write again", &path))?;
-        self.note_unsynced(path);
+        self.mark_unsynced(path);
         Ok(())
     }
 }

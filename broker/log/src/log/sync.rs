@@ -1,6 +1,6 @@
 //! Making a log durable away from its owner's thread.
 //!
-//! The owner hands out a [`SyncJob`], a sync thread runs it, and the owner takes the [`Synced`] back, which moves the
+//! The owner hands out a [`SyncJob`], a sync thread runs it, and the owner takes the [`SyncReceipt`] back, which moves the
 //! recovery point. **After a failed sync nobody knows what is on the disk**, and asking again reports a success that is none:
 //! the log is in doubt then, no sync of it succeeds any more, and its recovery point stays. See [`super::save`]. Must not:
 //! touch a log's state.
@@ -12,7 +12,7 @@ use std::sync::Arc;
 use host::Disk;
 
 use super::Log;
-use super::syncs::Syncs;
+use super::syncs::SyncState;
 use crate::errors::LogFault;
 use crate::joints;
 use ids::Offset;
@@ -23,18 +23,18 @@ pub struct SyncJob {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     upto: Offset,
-    timeline: u64,
-    syncs: Arc<Syncs>,
+    generation: u64,
+    sync_state: Arc<SyncState>,
 }
 
-/// Proof that everything before an offset is durable. Give it to [`crate::Log::synced`].
+/// Proof that everything before an offset is durable. Give it to [`crate::Log::finish_sync`].
 #[derive(Clone, Debug)]
 #[must_use = "the recovery point moves only when the log is told"]
-pub struct Synced {
+pub struct SyncReceipt {
     upto: Offset,
-    timeline: u64,
+    generation: u64,
     /// Those of the log that it speaks of.
-    syncs: Arc<Syncs>,
+    sync_state: Arc<SyncState>,
 }
 
 impl fmt::Debug for SyncJob {
@@ -55,19 +55,19 @@ impl SyncJob {
     /// Syncs. Blocks as long as the disk takes; may run on any thread.
     ///
     /// # Errors
-    /// An I/O error. The log then needs a rewrite ([`Log::is_in_doubt`]), unless a file could not be opened: in that case the
+    /// An I/O error. The log then needs a rewrite ([`Log::needs_rewrite`]), unless a file could not be opened: in that case the
     /// next job syncs it.
-    pub fn run(&self) -> Result<Synced, LogFault> {
-        self.syncs.run(&*self.disk, &self.dir)?;
-        Ok(Synced {
+    pub fn run(&self) -> Result<SyncReceipt, LogFault> {
+        self.sync_state.run(&*self.disk, &self.dir)?;
+        Ok(SyncReceipt {
             upto: self.upto,
-            timeline: self.timeline,
-            syncs: self.syncs.clone(),
+            generation: self.generation,
+            sync_state: self.sync_state.clone(),
         })
     }
 }
 
-impl Synced {
+impl SyncReceipt {
     /// Everything before this offset is durable.
     pub fn upto(&self) -> Offset {
         self.upto
@@ -84,63 +84,64 @@ impl Log {
     /// Other faults of the disk; also when the log is in doubt.
     pub fn sync_job(&mut self) -> Result<Option<SyncJob>, LogFault> {
         let upto = self.bounds.log_end;
-        if self.recovery_point == upto && self.unsynced.is_empty() && self.syncs.is_idle() {
+        if self.recovery_point == upto && self.unsynced.is_empty() && self.sync_state.is_idle() {
             return Ok(None);
         }
-        if self.is_in_doubt() {
-            return Err(LogFault::in_doubt(&self.dir));
+        if self.needs_rewrite() {
+            return Err(LogFault::needs_rewrite(&self.dir));
         }
         let mut durable_upto = upto;
-        match self.settle_small_files() {
-            Err(fault) if fault.passes() => durable_upto = self.recovery_point,
+        match self.rewrite_sidecar_files() {
+            Err(fault) if fault.is_retriable() => durable_upto = self.recovery_point,
             written => written?,
         }
         for segment in &self.segments[self.first_unsynced()..] {
-            match segment.write_indexes_out() {
-                Err(fault) if fault.passes() => durable_upto = self.recovery_point,
+            match segment.flush_indexes() {
+                Err(fault) if fault.is_retriable() => durable_upto = self.recovery_point,
                 written => written?,
             }
             // They stay there if one cannot be opened.
-            match segment.unsynced() {
+            match segment.take_unsynced_files() {
                 // What is open is synced first, and gives its descriptors back: else every log waits for those of the others.
-                Err(fault) if fault.passes() && self.has_open_unsynced_files() => {
+                Err(fault) if fault.is_retriable() && self.has_open_unsynced_files() => {
                     durable_upto = durable_upto.min(segment.base.max(self.recovery_point));
                     break;
                 }
                 handles => self.unsynced.handles.extend(handles?),
             }
         }
-        self.syncs.submit(std::mem::take(&mut self.unsynced));
+        self.sync_state.submit(std::mem::take(&mut self.unsynced));
         Ok(Some(SyncJob {
             disk: self.host.disk.clone(),
             dir: self.dir.clone(),
             upto: durable_upto,
-            timeline: self.timeline,
-            syncs: self.syncs.clone(),
+            generation: self.generation,
+            sync_state: self.sync_state.clone(),
         }))
     }
 
     fn has_open_unsynced_files(&self) -> bool {
-        !self.unsynced.handles.is_empty() || self.syncs.holds_descriptors()
+        !self.unsynced.handles.is_empty() || self.sync_state.has_open_files()
     }
 
     /// Takes note of a finished sync: the recovery point moves.
-    pub fn synced(&mut self, synced: Synced) {
+    pub fn finish_sync(&mut self, receipt: SyncReceipt) {
         // What was cut off and written again since then is not what was synced, nor is a log that took the place of this one.
-        let is_meant = Arc::ptr_eq(&synced.syncs, &self.syncs) && synced.timeline == self.timeline;
-        if is_meant && self.recovery_point < synced.upto {
+        let is_current =
+            Arc::ptr_eq(&receipt.sync_state, &self.sync_state) && receipt.generation == self.generation;
+        if is_current && self.recovery_point < receipt.upto {
             assert!(
-                synced.upto <= self.bounds.log_end,
+                receipt.upto <= self.bounds.log_end,
                 "only what is written can be durable"
             );
-            joints::forget(
+            joints::remove_synced(
                 &*self.host.disk,
                 &self.dir,
                 &self.segments,
                 self.recovery_point,
-                synced.upto,
+                receipt.upto,
             );
-            self.recovery_point = synced.upto;
+            self.recovery_point = receipt.upto;
         }
     }
 
@@ -150,14 +151,14 @@ impl Log {
     /// # Errors
     /// Faults of the disk.
     pub fn close(&mut self) -> Result<Option<SyncJob>, LogFault> {
-        self.cleanliness.call_off();
-        self.settle_renames()?;
+        self.cleaner_state.abort();
+        self.apply_pending_renames()?;
         // Without a record and without a producer there is nothing that the next start could read from a snapshot.
-        let is_bare = self.bounds.log_end == self.segments[0].base && self.producers.is_empty();
-        if self.snapshot_at != Some(self.bounds.log_end) && !is_bare {
-            self.snapshot_producers()?;
+        let is_empty = self.bounds.log_end == self.segments[0].base && self.producers.is_empty();
+        if self.snapshot_offset != Some(self.bounds.log_end) && !is_empty {
+            self.take_producer_snapshot()?;
         }
-        self.seal_aborted()?;
+        self.checkpoint_txn_indexes()?;
         for segment in &self.segments {
             segment.unload()?;
         }

@@ -15,29 +15,29 @@ use crate::errors::LogFault;
 
 /// Whether files in the log's directory were created, renamed or removed since the last sync.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Names {
+pub(crate) enum DirState {
     #[default]
-    AsBefore,
+    Unchanged,
     Changed,
 }
 
 /// Files of a log that are written but not durable.
 #[derive(Debug, Default)]
-pub(super) struct Unsynced {
-    pub names: Names,
+pub(super) struct UnsyncedFiles {
+    pub dir_state: DirState,
     /// Small files. The job opens them.
     pub paths: Vec<PathBuf>,
     /// Open files of segments.
     pub handles: Vec<Arc<dyn File>>,
 }
 
-impl Unsynced {
+impl UnsyncedFiles {
     pub fn is_empty(&self) -> bool {
-        self.names == Names::AsBefore && self.paths.is_empty() && self.handles.is_empty()
+        self.dir_state == DirState::Unchanged && self.paths.is_empty() && self.handles.is_empty()
     }
 
-    fn merge(&mut self, other: Unsynced) {
-        self.names = self.names.max(other.names);
+    fn merge(&mut self, other: UnsyncedFiles) {
+        self.dir_state = self.dir_state.max(other.dir_state);
         for path in other.paths {
             if !self.paths.contains(&path) {
                 self.paths.push(path);
@@ -53,31 +53,31 @@ impl Unsynced {
 
 #[derive(Debug, Default)]
 struct Pending {
-    files: Unsynced,
+    files: UnsyncedFiles,
     /// A job has taken files from here and is syncing them.
     is_running: bool,
 }
 
 /// Shared by a log and its sync jobs.
 #[derive(Debug, Default)]
-pub(super) struct Syncs {
+pub(super) struct SyncState {
     /// One job runs at a time: the kernel reports a failure to only one of two concurrent syncs, and the other would succeed.
-    turn: Mutex<()>,
+    run_lock: Mutex<()>,
     pending: Mutex<Pending>,
     has_failed: AtomicBool,
 }
 
-impl Syncs {
+impl SyncState {
     pub fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::Acquire)
     }
 
-    pub fn fail(&self) {
+    pub fn mark_failed(&self) {
         self.has_failed.store(true, Ordering::Release);
     }
 
     /// Adds files for the next job that runs.
-    pub fn submit(&self, files: Unsynced) {
+    pub fn submit(&self, files: UnsyncedFiles) {
         self.pending().files.merge(files);
     }
 
@@ -88,23 +88,23 @@ impl Syncs {
     }
 
     /// Returns true if a job would close file descriptors.
-    pub fn holds_descriptors(&self) -> bool {
+    pub fn has_open_files(&self) -> bool {
         !self.pending().files.handles.is_empty()
     }
 
     /// Returns a state without the failure, and with the files that are still unsynced. Waits for a running job.
-    pub fn after_rewrite(&self) -> Syncs {
-        let _turn = self.turn();
-        let next = Syncs::default();
+    pub fn after_rewrite(&self) -> SyncState {
+        let _guard = self.run_lock();
+        let next = SyncState::default();
         next.submit(std::mem::take(&mut self.pending().files));
         next
     }
 
     /// Syncs every submitted file. After an error, the remaining files wait for the next job.
     pub fn run(&self, disk: &dyn Disk, dir: &Path) -> Result<(), LogFault> {
-        let _turn = self.turn();
+        let _guard = self.run_lock();
         if self.has_failed() {
-            return Err(LogFault::in_doubt(dir));
+            return Err(LogFault::needs_rewrite(dir));
         }
         let mut files = {
             let mut pending = self.pending();
@@ -119,7 +119,7 @@ impl Syncs {
     }
 
     /// Removes from `files` what it has synced.
-    fn sync_files(&self, disk: &dyn Disk, dir: &Path, files: &mut Unsynced) -> Result<(), LogFault> {
+    fn sync_files(&self, disk: &dyn Disk, dir: &Path, files: &mut UnsyncedFiles) -> Result<(), LogFault> {
         for handle in &files.handles {
             self.sync(&**handle)
                 .map_err(LogFault::io("sync a file of", dir))?;
@@ -136,16 +136,16 @@ impl Syncs {
             }
         }
         files.paths.clear();
-        if files.names == Names::Changed {
+        if files.dir_state == DirState::Changed {
             self.sync_dir(disk, dir)?;
         }
-        files.names = Names::AsBefore;
+        files.dir_state = DirState::Unchanged;
         Ok(())
     }
 
     /// After any error the kernel may drop the dirty pages, and the next sync would report success.
     fn sync(&self, file: &dyn File) -> io::Result<()> {
-        file.sync_data().inspect_err(|_| self.fail())
+        file.sync_data().inspect_err(|_| self.mark_failed())
     }
 
     fn sync_dir(&self, disk: &dyn Disk, dir: &Path) -> Result<(), LogFault> {
@@ -155,14 +155,14 @@ impl Syncs {
             _ => return Ok(()),
         };
         // Without a file descriptor the sync was never attempted.
-        if !matches!(fault, LogFault::Shortage { .. }) {
-            self.fail();
+        if !matches!(fault, LogFault::Exhausted { .. }) {
+            self.mark_failed();
         }
         Err(fault)
     }
 
-    fn turn(&self) -> MutexGuard<'_, ()> {
-        self.turn.lock().expect("no thread panics while it syncs")
+    fn run_lock(&self) -> MutexGuard<'_, ()> {
+        self.run_lock.lock().expect("no thread panics while it syncs")
     }
 
     fn pending(&self) -> MutexGuard<'_, Pending> {

@@ -5,7 +5,7 @@
 use host::WallMs;
 
 use super::Log;
-use crate::producers::{Entrant, Guarded, Producer};
+use crate::producers::{ProducerStateEntry, TxnProducer, VerificationStatus};
 use crate::types::{CoordinatorEpoch, ProducerEpoch};
 use ids::{LeaderEpoch, Offset, ProducerId};
 
@@ -23,18 +23,18 @@ pub struct ActiveProducer {
     /// Of its last marker.
     pub coordinator_epoch: Option<CoordinatorEpoch>,
     /// First record of the transaction that is open.
-    pub open_from: Option<Offset>,
+    pub txn_first_offset: Option<Offset>,
 }
 
 impl ActiveProducer {
-    fn of((id, producer): (ProducerId, &Producer)) -> ActiveProducer {
+    fn from_entry((id, producer): (ProducerId, &ProducerStateEntry)) -> ActiveProducer {
         ActiveProducer {
             id,
             epoch: producer.epoch,
             last_sequence: producer.batches.back().map(|batch| batch.last_sequence),
             last_timestamp: producer.last_timestamp,
             coordinator_epoch: producer.coordinator_epoch,
-            open_from: producer.open_from,
+            txn_first_offset: producer.txn_first_offset,
         }
     }
 }
@@ -42,18 +42,26 @@ impl ActiveProducer {
 impl Log {
     /// The guard with which a producer's records are appended under this leadership (T-20). It is taken before a coordinator
     /// is asked.
-    pub fn guard(&mut self, entrant: Entrant, under: LeaderEpoch, now: WallMs) -> Guarded {
-        self.guards.give(&self.producers, entrant, under, now)
+    pub fn start_verification(
+        &mut self,
+        txn_producer: TxnProducer,
+        leader_epoch: LeaderEpoch,
+        now: WallMs,
+    ) -> VerificationStatus {
+        self.guards
+            .issue(&self.producers, txn_producer, leader_epoch, now)
     }
 
     /// All producers that are remembered.
     pub fn active_producers(&self) -> impl Iterator<Item = ActiveProducer> {
-        self.producers.iter().map(ActiveProducer::of)
+        self.producers.iter().map(ActiveProducer::from_entry)
     }
 
     /// Those with an open transaction, the one that holds readers up first.
     pub fn open_transactions(&self) -> impl Iterator<Item = ActiveProducer> {
-        self.producers.with_open_transaction().map(ActiveProducer::of)
+        self.producers
+            .with_open_transaction()
+            .map(ActiveProducer::from_entry)
     }
 
     /// How many producers are remembered.

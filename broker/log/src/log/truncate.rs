@@ -4,15 +4,15 @@
 
 use std::sync::Arc;
 
-use super::active::{Active, AgeFrom};
-use super::append::SyncNeed;
+use super::active::{ActiveSegment, RollTimestamp};
+use super::append::SyncAction;
 use super::small_files::read_snapshot;
-use super::{Log, Names};
-use crate::epochs::{EpochChange, EpochHistory};
+use super::{DirState, Log};
+use crate::epochs::{EpochChange, LeaderEpochCache};
 use crate::errors::{LogFault, ReadError};
-use crate::files::{file_name, parse_file_name, remove_if_there};
-use crate::producers::{Producers, replay_from};
-use crate::segment::{Segment, find_peak};
+use crate::files::{file_name, parse_file_name, remove_if_exists};
+use crate::producers::{ProducerStateTable, replay_from};
+use crate::segment::{Segment, find_max_timestamp};
 use ids::Offset;
 
 impl Log {
@@ -30,41 +30,43 @@ impl Log {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn truncate_to(&mut self, end: Offset) -> Result<SyncNeed, LogFault> {
+    pub fn truncate_to(&mut self, end: Offset) -> Result<SyncAction, LogFault> {
         if self.bounds.log_end <= end {
             // An epoch that this replica led without writing anything begins at the log end. The leader's history does
             // not have it, and would find the same divergence for ever.
-            self.forget_epochs_behind_end()?;
-            self.publish_now();
-            return Ok(SyncNeed::None);
+            self.truncate_epochs_from_end()?;
+            self.publish_snapshot();
+            return Ok(SyncAction::None);
         }
         if end < self.segments[0].base {
-            return self.restart_at(end);
+            return self.truncate_fully_and_start_at(end);
         }
-        self.settle_renames()?;
-        self.timeline += 1;
+        self.apply_pending_renames()?;
+        self.generation += 1;
         let kept = self.segments.partition_point(|segment| segment.base <= end);
-        let cut = self.segments[kept - 1].clone();
-        let found = cut.find(end, cut.size()).map_err(|stop| stop.into_fault())?;
-        let shortened = Arc::new(cut.shortened(found)?);
-        shortened.set_peak(find_peak(&shortened)?);
-        let gone = self.segments.split_off(kept);
-        self.segments[kept - 1] = shortened.clone();
-        let age_from = if shortened.size() == 0 {
-            AgeFrom::Empty
+        let target = self.segments[kept - 1].clone();
+        let found = target
+            .find(end, target.size())
+            .map_err(|error| error.into_fault())?;
+        let truncated = Arc::new(target.truncated(found)?);
+        truncated.set_max_timestamp(find_max_timestamp(&truncated)?);
+        let removed = self.segments.split_off(kept);
+        self.segments[kept - 1] = truncated.clone();
+        let roll_timestamp = if truncated.size() == 0 {
+            RollTimestamp::Empty
         } else {
-            AgeFrom::Unknown
+            RollTimestamp::Unknown
         };
-        self.active = Active::new(&self.host, &self.config, age_from, self.active.created);
+        self.active = ActiveSegment::new(&self.host, &self.config, roll_timestamp, self.active.created);
         // Compaction may have left no batch around `end`; then the log still ends there.
-        self.end_at(found.map_or(end, |batch| batch.base.min(end)));
+        self.clamp_bounds(found.map_or(end, |batch| batch.base.min(end)));
         // Readers leave what goes before it goes.
-        self.publish_now();
+        self.publish_snapshot();
         // A producer that was cut off and comes again must not be taken for one that is there, whatever becomes of the files.
-        self.forget_behind_end()?;
-        self.remove_segment_files(&gone)?;
-        shortened.cut_files()?;
-        Ok(SyncNeed::BeforeAnswer)
+        self.rebuild_state_after_truncation()?;
+        self.remove_segment_files(&removed)?;
+        truncated.truncate_files()?;
+        Ok(SyncAction::BeforeResponse)
     }
 
     /// Removes everything and goes on at `start` (F-24). The watermark follows. As to syncs and the checkpoint of the
@@ -72,33 +74,38 @@ impl Log {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn restart_at(&mut self, start: Offset) -> Result<SyncNeed, LogFault> {
-        self.begin_anew_at(start)?;
-        Ok(SyncNeed::BeforeAnswer)
+    pub fn truncate_fully_and_start_at(&mut self, start: Offset) -> Result<SyncAction, LogFault> {
+        self.reset_to(start)?;
+        Ok(SyncAction::BeforeResponse)
     }
 
-    pub(super) fn begin_anew_at(&mut self, start: Offset) -> Result<(), LogFault> {
-        self.settle_renames()?;
-        self.cleanliness.cut(Offset::ZERO);
-        self.timeline += 1;
-        let begun = Arc::new(Segment::without_indexes(&self.host.disk, &self.dir, start, 0));
-        let gone = std::mem::replace(&mut self.segments, vec![begun]);
-        self.active = Active::new(&self.host, &self.config, AgeFrom::Empty, self.active.created);
-        self.producers = Producers::default();
-        self.snapshot_at = None;
+    pub(super) fn reset_to(&mut self, start: Offset) -> Result<(), LogFault> {
+        self.apply_pending_renames()?;
+        self.cleaner_state.truncate_to(Offset::ZERO);
+        self.generation += 1;
+        let created = Arc::new(Segment::without_indexes(&self.host.disk, &self.dir, start, 0));
+        let removed = std::mem::replace(&mut self.segments, vec![created]);
+        self.active = ActiveSegment::new(
+            &self.host,
+            &self.config,
+            RollTimestamp::Empty,
+            self.active.created,
+        );
+        self.producers = ProducerStateTable::default();
+        self.snapshot_offset = None;
         self.bounds.log_start = start;
         self.bounds.log_end = start;
         self.bounds.high_watermark = start;
         self.bounds.last_stable = start;
         self.recovery_point = start;
-        self.shorten_epochs(EpochHistory::default())?;
+        self.truncate_epochs(LeaderEpochCache::default())?;
         // Readers have left what goes now.
-        self.remove_segment_files(&gone)?;
-        for at in self.snapshots()? {
-            remove_if_there(&*self.host.disk, &self.dir.join(file_name(at, ".snapshot")))?;
+        self.remove_segment_files(&removed)?;
+        for offset in self.snapshot_offsets()? {
+            remove_if_exists(&*self.host.disk, &self.dir.join(file_name(offset, ".snapshot")))?;
         }
         self.segments[0] = Arc::new(Segment::create(&self.host.disk, &self.dir, start)?);
-        self.publish_now();
+        self.publish_snapshot();
         Ok(())
     }
 
@@ -106,11 +113,11 @@ impl Log {
     ///
     /// # Errors
     /// `OffsetOutOfRange` behind the watermark; faults of the disk.
-    pub fn raise_log_start(&mut self, to: Offset) -> Result<Offset, ReadError> {
+    pub fn increment_log_start(&mut self, to: Offset) -> Result<Offset, ReadError> {
         let (log_start, log_end) = (self.bounds.log_start, self.bounds.high_watermark);
         if log_end < to {
             return Err(ReadError::OffsetOutOfRange {
-                asked: to,
+                requested: to,
                 log_start,
                 log_end,
             });
@@ -120,39 +127,39 @@ impl Log {
             self.bounds.last_stable = self.bounds.last_stable.max(to);
             let mut epochs = (*self.epochs).clone();
             if epochs.truncate_from_start(to) == EpochChange::Changed {
-                self.shorten_epochs(epochs)?;
+                self.truncate_epochs(epochs)?;
             }
-            self.publish_now();
+            self.publish_snapshot();
         }
         Ok(self.bounds.log_start)
     }
 
     /// No bound lies behind a new, lower end.
-    fn end_at(&mut self, end: Offset) {
+    fn clamp_bounds(&mut self, end: Offset) {
         self.bounds.log_end = end;
         self.bounds.log_start = self.bounds.log_start.min(end);
         self.bounds.high_watermark = self.bounds.high_watermark.min(end);
         self.bounds.last_stable = self.bounds.last_stable.min(end);
         self.recovery_point = self.recovery_point.min(end);
-        self.cleanliness.cut(end);
+        self.cleaner_state.truncate_to(end);
     }
 
     /// Producers and epochs are those of what is left.
-    fn forget_behind_end(&mut self) -> Result<(), LogFault> {
+    fn rebuild_state_after_truncation(&mut self) -> Result<(), LogFault> {
         let end = self.bounds.log_end;
         let mut from = self.segments[0].base;
-        let mut producers = Producers::default();
-        self.snapshot_at = None;
-        for at in self.snapshots()?.into_iter().rev() {
-            let path = self.dir.join(file_name(at, ".snapshot"));
-            if at <= end
+        let mut producers = ProducerStateTable::default();
+        self.snapshot_offset = None;
+        for offset in self.snapshot_offsets()?.into_iter().rev() {
+            let path = self.dir.join(file_name(offset, ".snapshot"));
+            if offset <= end
                 && let Some(loaded) = read_snapshot(&*self.host.disk, &path)?
             {
-                (producers, from) = (loaded, at);
-                self.snapshot_at = Some(at);
+                (producers, from) = (loaded, offset);
+                self.snapshot_offset = Some(offset);
                 break;
             }
-            remove_if_there(&*self.host.disk, &path)?;
+            remove_if_exists(&*self.host.disk, &path)?;
         }
         replay_from(
             &self.segments,
@@ -161,20 +168,20 @@ impl Log {
             Offset(i64::MAX),
         )?;
         self.producers = producers;
-        self.forget_epochs_behind_end()?;
-        self.publish_now();
+        self.truncate_epochs_from_end()?;
+        self.publish_snapshot();
         Ok(())
     }
 
-    fn forget_epochs_behind_end(&mut self) -> Result<(), LogFault> {
+    fn truncate_epochs_from_end(&mut self) -> Result<(), LogFault> {
         let mut epochs = (*self.epochs).clone();
         if epochs.truncate_from_end(self.bounds.log_end) == EpochChange::Changed {
-            self.shorten_epochs(epochs)?;
+            self.truncate_epochs(epochs)?;
         }
         Ok(())
     }
 
-    pub(super) fn snapshots(&self) -> Result<Vec<Offset>, LogFault> {
+    pub(super) fn snapshot_offsets(&self) -> Result<Vec<Offset>, LogFault> {
         let names = self
             .host
             .disk
@@ -187,11 +194,11 @@ impl Log {
     }
 
     /// The newest goes first: a process that dies half-way leaves no hole.
-    fn remove_segment_files(&mut self, gone: &[Arc<Segment>]) -> Result<(), LogFault> {
-        self.unsynced.names = Names::Changed;
-        for segment in gone.iter().rev() {
+    fn remove_segment_files(&mut self, removed: &[Arc<Segment>]) -> Result<(), LogFault> {
+        self.unsynced.dir_state = DirState::Changed;
+        for segment in removed.iter().rev() {
             for path in Segment::paths(&self.dir, segment.base) {
-                remove_if_there(&*self.host.disk, &path)?;
+                remove_if_exists(&*self.host.disk, &path)?;
             }
         }
         Ok(())

@@ -11,12 +11,12 @@ use wire::batch::{
 use wire::codec::{Codec, Compressor};
 
 use crate::config::{LogConfig, StoredCompression, TimestampKind};
-use crate::errors::{AppendRefusal, RecordError, RecordFlaw};
+use crate::errors::{AppendRefusal, InvalidRecord, RecordError};
 use ids::ProducerId;
 
 /// Who appends at the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
+pub enum AppendOrigin {
     /// A producer.
     Client,
     /// A coordinator, writing to its internal topic or ending a transaction.
@@ -36,7 +36,7 @@ pub enum ProduceVersionLimits {
 /// is dropped. Returns that batch, a slice of the payload. The produce handler asks this first, for all partitions.
 ///
 /// # Errors
-/// `NoBatch`, `SeveralBatches`, `OldMagic`, `Corrupt` (a magic or length that cannot be), `ZstdTooEarly`.
+/// `NoBatch`, `MultipleBatches`, `UnsupportedMagic`, `Corrupt` (a magic or length that cannot be), `ZstdUnsupported`.
 pub fn check_payload(payload: &Bytes, limits: ProduceVersionLimits) -> Result<Batch, AppendRefusal> {
     let mut batches = Batches::new(payload.clone());
     let batch = batches
@@ -44,31 +44,31 @@ pub fn check_payload(payload: &Bytes, limits: ProduceVersionLimits) -> Result<Ba
         .ok_or(AppendRefusal::NoBatch)?
         .map_err(header_refusal)?;
     if limits == ProduceVersionLimits::NoZstd && batch.header.attributes.codec() == Some(Codec::Zstd) {
-        return Err(AppendRefusal::ZstdTooEarly);
+        return Err(AppendRefusal::ZstdUnsupported);
     }
     match batches.next() {
         None => Ok(batch),
-        Some(Ok(_)) => Err(AppendRefusal::SeveralBatches),
+        Some(Ok(_)) => Err(AppendRefusal::MultipleBatches),
         Some(Err(e)) => Err(header_refusal(e)),
     }
 }
 
 fn header_refusal(error: BatchError) -> AppendRefusal {
     match error {
-        BatchError::Magic(magic @ (0 | 1)) => AppendRefusal::OldMagic { magic },
+        BatchError::Magic(magic @ (0 | 1)) => AppendRefusal::UnsupportedMagic { magic },
         BatchError::Magic(_) => AppendRefusal::Corrupt {
-            what: "no such magic",
+            reason: "no such magic",
         },
         BatchError::Length(_) => AppendRefusal::Corrupt {
-            what: "a length below that of a header",
+            reason: "a length below that of a header",
         },
-        _ => AppendRefusal::Corrupt { what: "no batch" },
+        _ => AppendRefusal::Corrupt { reason: "no batch" },
     }
 }
 
 /// A batch that may be stored, except for its offset and leader epoch.
 #[derive(Debug)]
-pub(super) struct Admitted {
+pub(super) struct ValidatedBatch {
     /// The header as it will be stored; its checksum fits, since neither offset nor epoch are covered by it.
     pub header: BatchHeader,
     /// What follows the header; as it came unless it had to be compressed anew.
@@ -77,66 +77,66 @@ pub(super) struct Admitted {
 
 /// in that order. Compressed records are looked at while they are decompressed, and compressed anew on the
 /// way where the topic wants another codec: no more of them is in memory than may be stored.
-pub(super) fn admit(
+pub(super) fn validate_batch(
     batch: &Batch,
     config: &LogConfig,
-    origin: Origin,
+    origin: AppendOrigin,
     now: WallMs,
-) -> Result<Admitted, AppendRefusal> {
+) -> Result<ValidatedBatch, AppendRefusal> {
     check_header(batch, config, origin)?;
     let header = &batch.header;
     let id = header.attributes.codec_id();
-    let sent = Codec::from_id(id).ok_or(AppendRefusal::UnknownCodec { id })?;
-    let stored = stored_codec(config.compression, header).unwrap_or(sent);
-    let deltas = match (sent, stored) {
-        (Codec::None, Codec::None) => Deltas::AsSent,
-        _ => Deltas::Dense,
+    let source_codec = Codec::from_id(id).ok_or(AppendRefusal::UnknownCodec { id })?;
+    let stored = target_codec(config.compression, header).unwrap_or(source_codec);
+    let deltas = match (source_codec, stored) {
+        (Codec::None, Codec::None) => OffsetDeltas::AsSent,
+        _ => OffsetDeltas::Consecutive,
     };
     let records = batch
-        .stream(config.decompressed_bytes_max as usize)
-        .map_err(refusal_of)?;
-    if sent == stored {
+        .stream(config.max_decompressed_bytes as usize)
+        .map_err(records_refusal)?;
+    if source_codec == stored {
         let max_timestamp = check_records(batch, records, config, now, deltas)?;
-        return Ok(stored_form(batch, None, config, now, max_timestamp));
+        return Ok(finalize_batch(batch, None, config, now, max_timestamp));
     }
     let limit = config.max_message_bytes as usize;
-    let mut folding = Compressor::new(stored, config.compression.level(), limit);
-    let mut fold = |plain: &[u8]| folding.append(plain);
-    let max_timestamp = check_records(batch, records.with_observer(&mut fold), config, now, deltas)?;
-    let folded = folding.finish();
-    check_size((HEADER_SIZE + folded.size) as u64, config)?;
-    let rebuilt = folded.bytes.map(|bytes| (stored, Bytes::from(bytes)));
-    Ok(stored_form(batch, rebuilt, config, now, max_timestamp))
+    let mut compressor = Compressor::new(stored, config.compression.level(), limit);
+    let mut compress = |uncompressed: &[u8]| compressor.append(uncompressed);
+    let max_timestamp = check_records(batch, records.with_observer(&mut compress), config, now, deltas)?;
+    let compressed = compressor.finish();
+    check_size((HEADER_SIZE + compressed.size) as u64, config)?;
+    let recompressed = compressed.bytes.map(|bytes| (stored, Bytes::from(bytes)));
+    Ok(finalize_batch(batch, recompressed, config, now, max_timestamp))
 }
 
 /// What a producer is told of records that cannot be read.
-fn refusal_of(error: BatchError) -> AppendRefusal {
+fn records_refusal(error: BatchError) -> AppendRefusal {
     match error {
-        BatchError::Codec(why) => AppendRefusal::Undecompressable {
-            what: why.to_string(),
+        BatchError::Codec(reason) => AppendRefusal::DecompressionFailed {
+            reason: reason.to_string(),
         },
         _ => AppendRefusal::Malformed {
-            what: "broken records",
+            reason: "broken records",
         },
     }
 }
 
 ///
-fn check_header(batch: &Batch, config: &LogConfig, origin: Origin) -> Result<(), AppendRefusal> {
+fn check_header(batch: &Batch, config: &LogConfig, origin: AppendOrigin) -> Result<(), AppendRefusal> {
     let header = &batch.header;
-    if origin == Origin::Client && header.base_offset != 0 {
+    if origin == AppendOrigin::Client && header.base_offset != 0 {
         return Err(AppendRefusal::BaseOffsetNotZero {
-            given: header.base_offset,
+            actual: header.base_offset,
         });
     }
     // A marker that a topic's limits refused would leave its transaction open for ever.
-    if !(origin == Origin::Coordinator && header.attributes.is_control()) {
+    if !(origin == AppendOrigin::Coordinator && header.attributes.is_control()) {
         check_size(header.size() as u64, config)?;
     }
     batch.check().map_err(|_| AppendRefusal::Corrupt {
-        what: "the checksum does not fit",
+        reason: "the checksum does not fit",
     })?;
-    let malformed = |what| Err(AppendRefusal::Malformed { what });
+    let malformed = |reason| Err(AppendRefusal::Malformed { reason });
     if header.last_offset_delta < 0 {
         return malformed("the last offset is below the first");
     }
@@ -146,11 +146,11 @@ fn check_header(batch: &Batch, config: &LogConfig, origin: Origin) -> Result<(),
     if i64::from(header.record_count) != i64::from(header.last_offset_delta) + 1 {
         return malformed("the number of records is not that of the offsets");
     }
-    if origin == Origin::Client && header.attributes.is_control() {
+    if origin == AppendOrigin::Client && header.attributes.is_control() {
         return Err(AppendRefusal::ControlBatch);
     }
-    if 0 <= header.producer_id && header.base_sequence < 0 && origin == Origin::Client {
-        return Err(AppendRefusal::SequenceMissing {
+    if 0 <= header.producer_id && header.base_sequence < 0 && origin == AppendOrigin::Client {
+        return Err(AppendRefusal::MissingSequence {
             producer: ProducerId(header.producer_id),
         });
     }
@@ -171,15 +171,15 @@ pub(super) fn check_size(size_bytes: u64, config: &LogConfig) -> Result<(), Appe
 
 /// Whether offset deltas must be 0, 1, 2….
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Deltas {
+enum OffsetDeltas {
     /// Yes.
-    Dense,
+    Consecutive,
     /// An uncompressed batch is stored as sent, whatever they are.
     AsSent,
 }
 
 /// Records that a producer is told of when they are refused: a batch may hold millions, each with its own sentence.
-const RECORD_ERRORS_MAX: usize = 1000;
+const MAX_RECORD_ERRORS: usize = 1000;
 
 /// for every record; the largest time, −1 if none is above that.
 fn check_records(
@@ -187,38 +187,38 @@ fn check_records(
     mut records: RecordStream<'_>,
     config: &LogConfig,
     now: WallMs,
-    deltas: Deltas,
+    deltas: OffsetDeltas,
 ) -> Result<i64, AppendRefusal> {
     let mut errors = Vec::new();
     let mut max_timestamp = -1;
     let records = std::iter::from_fn(|| records.next_summary());
     for (index, record) in (0..).zip(records) {
-        let record = record.map_err(refusal_of)?;
-        if deltas == Deltas::Dense && record.offset_delta != index {
+        let record = record.map_err(records_refusal)?;
+        if deltas == OffsetDeltas::Consecutive && record.offset_delta != index {
             return Err(AppendRefusal::Malformed {
-                what: "offsets of records that are not 0, 1, 2 and so on",
+                reason: "offsets of records that are not 0, 1, 2 and so on",
             });
         }
-        let timestamp = time_of(&batch.header, record.timestamp_delta);
+        let timestamp = record_timestamp(&batch.header, record.timestamp_delta);
         max_timestamp = max_timestamp.max(timestamp);
-        if let Err(why) = check_record(&batch.header, record, timestamp, config, now)
-            && errors.len() < RECORD_ERRORS_MAX
+        if let Err(reason) = check_record(&batch.header, record, timestamp, config, now)
+            && errors.len() < MAX_RECORD_ERRORS
         {
             errors.push(RecordError {
                 batch_index: index,
-                why,
+                reason,
             });
         }
     }
     if errors.is_empty() {
         Ok(max_timestamp)
     } else {
-        Err(AppendRefusal::Records { records: errors })
+        Err(AppendRefusal::InvalidRecords { records: errors })
     }
 }
 
 /// A record's time as a reader sees it.
-pub(crate) fn time_of(header: &BatchHeader, timestamp_delta: i64) -> i64 {
+pub(crate) fn record_timestamp(header: &BatchHeader, timestamp_delta: i64) -> i64 {
     match header.attributes.timestamp_type() {
         TimestampType::LogAppendTime => header.max_timestamp,
         TimestampType::CreateTime => header.base_timestamp.wrapping_add(timestamp_delta),
@@ -231,11 +231,11 @@ fn check_record(
     timestamp: i64,
     config: &LogConfig,
     now: WallMs,
-) -> Result<(), RecordFlaw> {
+) -> Result<(), InvalidRecord> {
     if config.cleanup.compacts() && record.key_size.is_none() {
-        return Err(RecordFlaw::NoKey);
+        return Err(InvalidRecord::MissingKey);
     }
-    if config.timestamp_kind == TimestampKind::CreateTime
+    if config.timestamp_type == TimestampKind::CreateTime
         && timestamp != -1
         && !header.attributes.is_control()
     {
@@ -243,37 +243,37 @@ fn check_record(
         let oldest = i128::from(now.0) - i128::from(config.timestamp_before_max_ms);
         let newest = i128::from(now.0) + i128::from(config.timestamp_after_max_ms);
         if i128::from(timestamp) < oldest || newest < i128::from(timestamp) {
-            return Err(RecordFlaw::TimestampOutOfRange {
-                given: timestamp,
+            return Err(InvalidRecord::TimestampOutOfRange {
+                actual: timestamp,
                 oldest: oldest.clamp(i64::MIN.into(), i64::MAX.into()) as i64,
                 newest: newest.clamp(i64::MIN.into(), i64::MAX.into()) as i64,
             });
         }
     } else if header.attributes.timestamp_type() == TimestampType::LogAppendTime {
-        return Err(RecordFlaw::ClaimsLogAppendTime);
+        return Err(InvalidRecord::InvalidTimestampType);
     }
     Ok(())
 }
 
 /// The codec that the topic wants; `None` if it takes what came. Control batches are never compressed.
-fn stored_codec(wanted: StoredCompression, header: &BatchHeader) -> Option<Codec> {
+fn target_codec(compression: StoredCompression, header: &BatchHeader) -> Option<Codec> {
     if header.attributes.is_control() {
         return None;
     }
-    wanted.codec()
+    compression.codec()
 }
 
 /// The batch as it will be stored: only what must differ from what came does. `rebuilt` are the records in another codec.
-fn stored_form(
+fn finalize_batch(
     batch: &Batch,
-    rebuilt: Option<(Codec, Bytes)>,
+    recompressed: Option<(Codec, Bytes)>,
     config: &LogConfig,
     now: WallMs,
     max_timestamp: i64,
-) -> Admitted {
+) -> ValidatedBatch {
     let mut header = batch.header;
     let mut records = batch.bytes.slice(HEADER_SIZE..);
-    match config.timestamp_kind {
+    match config.timestamp_type {
         TimestampKind::CreateTime => {
             header.attributes = header.attributes.with_timestamp_type(TimestampType::CreateTime);
             header.max_timestamp = max_timestamp;
@@ -285,12 +285,12 @@ fn stored_form(
             header.max_timestamp = now.0;
         }
     }
-    if let Some((codec, bytes)) = rebuilt {
+    if let Some((codec, bytes)) = recompressed {
         records = bytes;
         header.attributes = header.attributes.with_codec(codec);
     }
     if header != batch.header {
         header.update_length_and_checksum(&records);
     }
-    Admitted { header, records }
+    ValidatedBatch { header, records }
 }

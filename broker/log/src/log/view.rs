@@ -9,15 +9,16 @@ use std::sync::{Arc, Mutex};
 use arc_swap::ArcSwap;
 use host::File;
 
-use super::validate::time_of;
-use crate::epochs::{EpochEnd, EpochHistory};
+use super::validate::record_timestamp;
+use crate::epochs::{EpochEnd, LeaderEpochCache};
 use crate::errors::{LogFault, ReadError};
-use crate::segment::{Place, ReadAhead, ScanStop, Segment};
+use crate::segment::{BatchLocation, ReadAhead, ScanError, Segment};
 use ids::{LeaderEpoch, Offset, ProducerId};
 
 /// The offsets that bound a log, as of one moment: `log_start ≤ last_stable ≤ high_watermark ≤ log_end`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Bounds {
+#[doc(alias = "LogOffsetSnapshot")]
+pub struct LogBounds {
     /// First offset that may be read.
     pub log_start: Offset,
     /// Everything before is decided: no open transaction below.
@@ -32,7 +33,7 @@ pub struct Bounds {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FirstBatch {
     /// Yes, whole.
-    Whole,
+    Always,
     /// No: then nothing is returned.
     WithinLimit,
 }
@@ -41,6 +42,7 @@ pub enum FirstBatch {
 ///
 /// A truncation may shorten the file while it is being sent; only offsets that are not committed are ever truncated.
 #[derive(Clone, Debug)]
+#[doc(alias = "FileRecords")]
 pub struct FileSlice {
     /// The segment's file; it stays readable after the segment is deleted.
     pub file: Arc<dyn File>,
@@ -66,6 +68,7 @@ impl FileSlice {
 
 /// A record found by its time (L-47, L-48).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "TimestampAndOffset")]
 pub struct TimestampedOffset {
     /// The record's time; −1 is the record's own "none".
     pub timestamp: i64,
@@ -81,49 +84,49 @@ pub struct AbortedTransaction {
     /// Who wrote it.
     pub producer: ProducerId,
     /// Its first record.
-    pub first: Offset,
+    pub first_offset: Offset,
 }
 
 /// What readers see of a log at one moment.
 #[derive(Debug)]
-pub(super) struct Snapshot {
+pub(super) struct LogSnapshot {
     /// Oldest first, never empty; the last one is being written.
     pub segments: Arc<[Arc<Segment>]>,
-    pub bounds: Bounds,
+    pub bounds: LogBounds,
     /// Bytes of the last segment that belong to this moment.
     pub end_position: u32,
-    pub epochs: Arc<EpochHistory>,
+    pub epochs: Arc<LeaderEpochCache>,
 }
 
 /// The reading side of a log. Clones show the same log.
 #[derive(Clone, Debug)]
 pub struct ReadView {
-    pub(super) current: Arc<ArcSwap<Snapshot>>,
-    pub(super) renaming: Arc<Mutex<()>>,
+    pub(super) current: Arc<ArcSwap<LogSnapshot>>,
+    pub(super) rename_lock: Arc<Mutex<()>>,
 }
 
 impl ReadView {
     /// The bounds now.
-    pub fn bounds(&self) -> Bounds {
+    pub fn bounds(&self) -> LogBounds {
         self.current.load().bounds
     }
 
     /// The leader epochs of this log.
-    pub fn epochs(&self) -> Arc<EpochHistory> {
+    pub fn epochs(&self) -> Arc<LeaderEpochCache> {
         self.current.load().epochs.clone()
     }
 
     /// Where `epoch` ended in this log (L-51).
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> EpochEnd {
-        let now = self.current.load();
-        now.epochs.end_offset_for(epoch, now.bounds.log_end)
+        let snapshot = self.current.load();
+        snapshot.epochs.end_offset_for(epoch, snapshot.bounds.log_end)
     }
 
     /// Bytes of all segments.
     pub fn size_bytes(&self) -> u64 {
-        let now = self.current.load();
-        (0..now.segments.len())
-            .map(|place| u64::from(now.size_of(place)))
+        let snapshot = self.current.load();
+        (0..snapshot.segments.len())
+            .map(|index| u64::from(snapshot.segment_size(index)))
             .sum()
     }
 
@@ -137,21 +140,21 @@ impl ReadView {
         &self,
         from: Offset,
         upto: Offset,
-        size_bytes_max: u32,
+        max_bytes: u32,
         first: FirstBatch,
     ) -> Result<Option<FileSlice>, ReadError> {
-        self.asking(|now| {
-            let Bounds {
+        self.with_snapshot(|snapshot| {
+            let LogBounds {
                 log_start, log_end, ..
-            } = now.bounds;
+            } = snapshot.bounds;
             if from < log_start || log_end < from {
                 return Ok(Err(ReadError::OffsetOutOfRange {
-                    asked: from,
+                    requested: from,
                     log_start,
                     log_end,
                 }));
             }
-            now.read(from, upto.min(log_end), size_bytes_max, first).map(Ok)
+            snapshot.read(from, upto.min(log_end), max_bytes, first).map(Ok)
         })?
     }
 
@@ -164,7 +167,7 @@ impl ReadView {
         timestamp: i64,
         upto: Offset,
     ) -> Result<Option<TimestampedOffset>, LogFault> {
-        self.asking(|now| now.offset_for_timestamp(timestamp, upto))
+        self.with_snapshot(|snapshot| snapshot.offset_for_timestamp(timestamp, upto))
     }
 
     /// The first record with the largest time, if it lies before `upto`; `None` in a log without records (L-48).
@@ -172,7 +175,7 @@ impl ReadView {
     /// # Errors
     /// As [`ReadView::offset_for_timestamp`].
     pub fn max_timestamp(&self, upto: Offset) -> Result<Option<TimestampedOffset>, LogFault> {
-        self.asking(|now| now.max_timestamp(upto))
+        self.with_snapshot(|snapshot| snapshot.max_timestamp(upto))
     }
 
     /// The aborted transactions that may touch records in `[from, upto)`; may name more, never fewer (F-8).
@@ -184,7 +187,7 @@ impl ReadView {
         from: Offset,
         upto: Offset,
     ) -> Result<Vec<AbortedTransaction>, LogFault> {
-        self.asking(|now| now.aborted_transactions(from, upto))
+        self.with_snapshot(|snapshot| snapshot.aborted_transactions(from, upto))
     }
 
     /// The same for a read that was limited in size: what lies far behind its last byte is left out, or a reader that is
@@ -192,62 +195,62 @@ impl ReadView {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn aborted_in(
+    pub fn aborted_in_slice(
         &self,
         slice: &FileSlice,
         from: Offset,
         upto: Offset,
     ) -> Result<Vec<AbortedTransaction>, LogFault> {
-        self.asking(|now| {
-            let later = &now.segments[now.place_of(from)..];
-            match later.iter().all(|segment| segment.aborted.size_bytes() == 0) {
+        self.with_snapshot(|snapshot| {
+            let later = &snapshot.segments[snapshot.segment_index(from)..];
+            match later.iter().all(|segment| segment.txn_index.size_bytes() == 0) {
                 true => Ok(Vec::new()),
-                false => now.aborted_transactions(from, now.beyond(slice)?.min(upto)),
+                false => snapshot.aborted_transactions(from, snapshot.upper_bound_offset(slice)?.min(upto)),
             }
         })
     }
 
     /// Asks the present snapshot, and again if it was replaced while the files under it changed.
-    fn asking<T>(&self, ask: impl Fn(&Snapshot) -> Result<T, ScanStop>) -> Result<T, LogFault> {
-        let mut now = self.current.load_full();
+    fn with_snapshot<T>(&self, query: impl Fn(&LogSnapshot) -> Result<T, ScanError>) -> Result<T, LogFault> {
+        let mut snapshot = self.current.load_full();
         loop {
-            let stop = match ask(&now) {
-                Ok(answer) => return Ok(answer),
-                Err(stop) => stop,
+            let error = match query(&snapshot) {
+                Ok(result) => return Ok(result),
+                Err(error) => error,
             };
             // A segment that was deleted or cut under an old snapshot looks damaged; under the present one it is.
-            now = self.newer_than(&now).ok_or_else(|| stop.into_fault())?;
+            snapshot = self.newer_than(&snapshot).ok_or_else(|| error.into_fault())?;
         }
     }
 
     /// The present snapshot, if it has other segments.
-    pub(super) fn newer_than(&self, then: &Snapshot) -> Option<Arc<Snapshot>> {
-        drop(self.renaming.lock());
-        Some(self.current.load_full()).filter(|now| !Arc::ptr_eq(&then.segments, &now.segments))
+    pub(super) fn newer_than(&self, previous: &LogSnapshot) -> Option<Arc<LogSnapshot>> {
+        drop(self.rename_lock.lock());
+        Some(self.current.load_full()).filter(|snapshot| !Arc::ptr_eq(&previous.segments, &snapshot.segments))
     }
 }
 
-impl Snapshot {
-    pub(super) fn size_of(&self, place: usize) -> u32 {
-        if place + 1 == self.segments.len() {
+impl LogSnapshot {
+    pub(super) fn segment_size(&self, index: usize) -> u32 {
+        if index + 1 == self.segments.len() {
             self.end_position
         } else {
-            self.segments[place].size()
+            self.segments[index].size()
         }
     }
 
     /// The segment that holds `offset`, or would.
-    pub(super) fn place_of(&self, offset: Offset) -> usize {
+    pub(super) fn segment_index(&self, offset: Offset) -> usize {
         self.segments
             .partition_point(|segment| segment.base <= offset)
             .saturating_sub(1)
     }
 
     /// The first batch that ends at or behind `offset`, in whatever segment.
-    fn find(&self, offset: Offset) -> Result<Option<(usize, Place)>, ScanStop> {
-        for place in self.place_of(offset)..self.segments.len() {
-            if let Some(found) = self.segments[place].find(offset, self.size_of(place))? {
-                return Ok(Some((place, found)));
+    fn find(&self, offset: Offset) -> Result<Option<(usize, BatchLocation)>, ScanError> {
+        for index in self.segment_index(offset)..self.segments.len() {
+            if let Some(found) = self.segments[index].find(offset, self.segment_size(index))? {
+                return Ok(Some((index, found)));
             }
         }
         Ok(None)
@@ -257,35 +260,35 @@ impl Snapshot {
         &self,
         from: Offset,
         upto: Offset,
-        size_bytes_max: u32,
+        max_bytes: u32,
         first: FirstBatch,
-    ) -> Result<Option<FileSlice>, ScanStop> {
+    ) -> Result<Option<FileSlice>, ScanError> {
         if upto <= from {
             return Ok(None);
         }
-        let Some((place, start)) = self.find(from)? else {
+        let Some((index, start)) = self.find(from)? else {
             return Ok(None);
         };
-        let segment = &self.segments[place];
+        let segment = &self.segments[index];
         // Compaction may leave nothing between the two offsets.
-        let ends_here = self.segments.get(place + 1).is_none_or(|next| upto < next.base);
+        let ends_here = self.segments.get(index + 1).is_none_or(|next| upto < next.base);
         let end = match ends_here && upto < self.bounds.log_end {
             true => segment
-                .find(upto, self.size_of(place))?
-                .map_or(self.size_of(place), |batch| batch.position),
-            false => self.size_of(place),
+                .find(upto, self.segment_size(index))?
+                .map_or(self.segment_size(index), |batch| batch.position),
+            false => self.segment_size(index),
         };
         if end <= start.position {
             return Ok(None);
         }
-        let mut size_bytes = (end - start.position).min(size_bytes_max);
+        let mut size_bytes = (end - start.position).min(max_bytes);
         if size_bytes < start.size {
             match first {
                 FirstBatch::WithinLimit => return Ok(None),
-                FirstBatch::Whole => size_bytes = start.size,
+                FirstBatch::Always => size_bytes = start.size,
             }
         }
-        let file = segment.log.get().map_err(ScanStop::Fault)?;
+        let file = segment.log.get().map_err(ScanError::Fault)?;
         let position = u64::from(start.position);
         Ok(Some(FileSlice {
             file,
@@ -299,19 +302,21 @@ impl Snapshot {
         &self,
         timestamp: i64,
         upto: Offset,
-    ) -> Result<Option<TimestampedOffset>, ScanStop> {
-        for (place, segment) in self.segments.iter().enumerate() {
-            if segment.peak().map_err(ScanStop::Fault)?.timestamp < timestamp {
+    ) -> Result<Option<TimestampedOffset>, ScanError> {
+        for (index, segment) in self.segments.iter().enumerate() {
+            if segment.max_timestamp().map_err(ScanError::Fault)?.timestamp < timestamp {
                 continue;
             }
             // Every batch up to the entry's offset is older than asked for, so the search may begin there.
             let entry = segment
-                .lookups()
+                .indexes()
                 .times
                 .last_where(|entry| entry.timestamp < timestamp);
-            let relative = entry.map_err(ScanStop::Fault)?.map_or(0, |entry| entry.relative);
-            let begin = Offset(segment.base.0 + i64::from(relative)).max(self.bounds.log_start);
-            let found = self.search(place, begin, self.bounds.log_start, |time| timestamp <= time)?;
+            let relative = entry.map_err(ScanError::Fault)?.map_or(0, |entry| entry.relative);
+            let start_offset = Offset(segment.base.0 + i64::from(relative)).max(self.bounds.log_start);
+            let found = self.search(index, start_offset, self.bounds.log_start, |time| {
+                timestamp <= time
+            })?;
             if found.is_some() {
                 return Ok(found.filter(|record| record.offset < upto));
             }
@@ -319,20 +324,20 @@ impl Snapshot {
         Ok(None)
     }
 
-    fn max_timestamp(&self, upto: Offset) -> Result<Option<TimestampedOffset>, ScanStop> {
+    fn max_timestamp(&self, upto: Offset) -> Result<Option<TimestampedOffset>, ScanError> {
         let mut best: Option<(usize, i64, Offset)> = None;
-        for (place, segment) in self.segments.iter().enumerate() {
-            let peak = segment.peak().map_err(ScanStop::Fault)?;
-            if 0 < self.size_of(place) && best.is_none_or(|(_, time, _)| time < peak.timestamp) {
-                best = Some((place, peak.timestamp, peak.offset));
+        for (index, segment) in self.segments.iter().enumerate() {
+            let max_time = segment.max_timestamp().map_err(ScanError::Fault)?;
+            if 0 < self.segment_size(index) && best.is_none_or(|(_, time, _)| time < max_time.timestamp) {
+                best = Some((index, max_time.timestamp, max_time.offset));
             }
         }
-        let Some((place, timestamp, offset)) = best else {
+        let Some((index, timestamp, offset)) = best else {
             return Ok(None);
         };
         // The peak names the batch's last offset; without any time it names the segment's base. The log start is not
         // asked: Kafka names a deleted record too.
-        let found = self.search(place, offset, Offset::ZERO, |time| time == timestamp)?;
+        let found = self.search(index, offset, Offset::ZERO, |time| time == timestamp)?;
         Ok(found.filter(|record| record.offset < upto))
     }
 
@@ -340,34 +345,34 @@ impl Snapshot {
     /// satisfies `wanted`.
     fn search(
         &self,
-        place: usize,
-        begin: Offset,
+        index: usize,
+        start_offset: Offset,
         lowest: Offset,
-        wanted: impl Fn(i64) -> bool,
-    ) -> Result<Option<TimestampedOffset>, ScanStop> {
-        let (segment, size) = (&self.segments[place], self.size_of(place));
-        let Some(start) = segment.find(begin, size)? else {
+        matches_time: impl Fn(i64) -> bool,
+    ) -> Result<Option<TimestampedOffset>, ScanError> {
+        let (segment, size) = (&self.segments[index], self.segment_size(index));
+        let Some(start) = segment.find(start_offset, size)? else {
             return Ok(None);
         };
         let mut scanner = segment
-            .scan(start.position, size, ReadAhead::Little)
-            .map_err(ScanStop::Fault)?;
+            .scan(start.position, size, ReadAhead::Small)
+            .map_err(ScanError::Fault)?;
         while let Some((position, batch)) = scanner.next_batch()? {
             let path = segment.log.path();
-            let bad = |e: wire::batch::BatchError| ScanStop::Bad {
+            let bad = |e: wire::batch::BatchError| ScanError::Corrupt {
                 path: path.to_owned(),
                 position,
-                what: e.to_string(),
+                reason: e.to_string(),
             };
             if batch.header.record_count == 0 {
                 continue;
             }
-            let mut records = batch.stream(DECODE_BYTES_MAX).map_err(bad)?;
+            let mut records = batch.stream(MAX_DECODE_BYTES).map_err(bad)?;
             while let Some(record) = records.next_summary() {
                 let record = record.map_err(bad)?;
                 let offset = Offset(batch.header.base_offset + i64::from(record.offset_delta));
-                let timestamp = time_of(&batch.header, record.timestamp_delta);
-                if wanted(timestamp) && lowest <= offset {
+                let timestamp = record_timestamp(&batch.header, record.timestamp_delta);
+                if matches_time(timestamp) && lowest <= offset {
                     let epoch = batch.header.partition_leader_epoch;
                     let leader_epoch = (0 <= epoch).then_some(LeaderEpoch(epoch));
                     return Ok(Some(TimestampedOffset {
@@ -382,41 +387,41 @@ impl Snapshot {
     }
 
     /// An offset that no whole batch of a slice reaches, as near as the index tells (F-8).
-    fn beyond(&self, slice: &FileSlice) -> Result<Offset, ScanStop> {
-        let place = self.place_of(slice.base_offset);
-        let segment = &self.segments[place];
+    fn upper_bound_offset(&self, slice: &FileSlice) -> Result<Offset, ScanError> {
+        let index = self.segment_index(slice.base_offset);
+        let segment = &self.segments[index];
         let end = slice.position + u64::from(slice.size_bytes);
         let next = self
             .segments
-            .get(place + 1)
+            .get(index + 1)
             .map_or(self.bounds.log_end, |next| next.base);
         // Positions mean nothing in a file that has taken the place of the one that was read.
         let is_same = |file: Arc<dyn File>| Arc::ptr_eq(&file, &slice.file);
         if !segment.log.get().is_ok_and(is_same) {
             return Ok(self.bounds.log_end);
         }
-        let lookups = segment.lookups();
-        let behind = lookups
+        let indexes = segment.indexes();
+        let entry_after = indexes
             .offsets
             .first_where(|entry| end <= u64::from(entry.position));
-        Ok(behind
-            .map_err(ScanStop::Fault)?
+        Ok(entry_after
+            .map_err(ScanError::Fault)?
             .map_or(next, |entry| Offset(segment.base.0 + i64::from(entry.relative))))
     }
 
-    fn aborted_transactions(&self, from: Offset, upto: Offset) -> Result<Vec<AbortedTransaction>, ScanStop> {
+    fn aborted_transactions(&self, from: Offset, upto: Offset) -> Result<Vec<AbortedTransaction>, ScanError> {
         let mut found = Vec::new();
-        for segment in &self.segments[self.place_of(from)..] {
-            let is_done = segment.aborted.each_from(from, |entry| {
-                if entry.first < upto {
+        for segment in &self.segments[self.segment_index(from)..] {
+            let is_done = segment.txn_index.for_each_from(from, |entry| {
+                if entry.first_offset < upto {
                     found.push(AbortedTransaction {
                         producer: entry.producer,
-                        first: entry.first,
+                        first_offset: entry.first_offset,
                     });
                 }
                 upto <= entry.last_stable
             });
-            if is_done.map_err(ScanStop::Fault)? {
+            if is_done.map_err(ScanError::Fault)? {
                 break;
             }
         }
@@ -425,4 +430,4 @@ impl Snapshot {
 }
 
 /// Batches in the log were accepted under a limit of their own; this one only keeps damage from taking for ever.
-const DECODE_BYTES_MAX: usize = 1024 * 1024 * 1024;
+const MAX_DECODE_BYTES: usize = 1024 * 1024 * 1024;

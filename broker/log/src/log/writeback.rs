@@ -10,7 +10,7 @@ use host::File;
 use super::Log;
 
 /// No page of Linux is larger, and all lie at multiples of their size: none that is being written to the disk is appended to.
-const PIECE_BYTES: u32 = 2 << 20;
+const CHUNK_BYTES: u32 = 2 << 20;
 
 /// Whole pieces of a segment that nobody has begun to write to the disk.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub struct Writeback {
 
 impl Writeback {
     /// Has the system begin with it. Blocks while the disk has too much to do.
-    pub fn begin(&self) {
+    pub fn start(&self) {
         self.file
             .start_writeback(self.from.into(), (self.upto - self.from).into());
     }
@@ -30,11 +30,11 @@ impl Writeback {
 
 impl Log {
     /// What has become due since this was asked last; to be asked after an append.
-    pub fn writeback_due(&mut self) -> Option<Writeback> {
+    pub fn next_writeback(&mut self) -> Option<Writeback> {
         let segment = self.active_segment();
         let (from, upto) = (
             self.active.written_back,
-            segment.size() / PIECE_BYTES * PIECE_BYTES,
+            segment.size() / CHUNK_BYTES * CHUNK_BYTES,
         );
         if upto <= from {
             return None;

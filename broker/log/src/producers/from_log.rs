@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use wire::batch::{Batch, BatchHeader, EndTxnMarker};
 
-use super::recall::recall;
-use super::{Producers, TransactionEnd};
+use super::recall::reload_recent_batches;
+use super::{ProducerStateTable, TransactionResult};
 use crate::errors::LogFault;
-use crate::segment::{AbortedEntry, ReadAhead, ScanStop, Segment};
+use crate::segment::{AbortedTxn, ReadAhead, ScanError, Segment};
 use crate::types::CoordinatorEpoch;
 use ids::{Offset, ProducerId};
 
@@ -18,26 +18,26 @@ use ids::{Offset, ProducerId};
 /// aborted transactions.
 pub(crate) fn replay_from(
     segments: &[Arc<Segment>],
-    producers: &mut Producers,
+    producers: &mut ProducerStateTable,
     from: Offset,
     index_from: Offset,
 ) -> Result<(), LogFault> {
-    recall(segments, producers, from)?;
-    end_what_was_cleaned(segments, producers, from)?;
+    reload_recent_batches(segments, producers, from)?;
+    close_compacted_txns(segments, producers, from)?;
     let first = segments
         .partition_point(|segment| segment.base <= from)
         .saturating_sub(1);
     for segment in &segments[first..] {
-        let fault = |stop: ScanStop| stop.into_fault();
+        let fault = |error: ScanError| error.into_fault();
         let Some(start) = segment.find(from, segment.size()).map_err(fault)? else {
             continue;
         };
         // A replay that fills one index passes the segments behind it too.
         let index_from = segment
-            .aborted
-            .newest()?
-            .map_or(index_from, |entry| entry.last.next().max(index_from));
-        let mut scanner = segment.scan(start.position, segment.size(), ReadAhead::Little)?;
+            .txn_index
+            .last_entry()?
+            .map_or(index_from, |entry| entry.last_offset.next().max(index_from));
+        let mut scanner = segment.scan(start.position, segment.size(), ReadAhead::Small)?;
         loop {
             let before = scanner.position();
             let Some(found) = scanner.next_header().map_err(fault)? else {
@@ -49,8 +49,11 @@ pub(crate) fn replay_from(
             let marker = match found.header.attributes.is_control() {
                 false => None,
                 true => {
-                    let mut again = segment.scan(before as u32, segment.size(), ReadAhead::Little)?;
-                    again.next_batch().map_err(fault)?.map(|(_, batch)| batch)
+                    let mut marker_scanner = segment.scan(before as u32, segment.size(), ReadAhead::Small)?;
+                    marker_scanner
+                        .next_batch()
+                        .map_err(fault)?
+                        .map(|(_, batch)| batch)
                 }
             };
             let index = (index_from.0 <= found.header.base_offset).then_some(&**segment);
@@ -64,34 +67,38 @@ pub(crate) fn replay_from(
 
 /// A snapshot may be older than a cleaning, which took the batches of a transaction that was open then, and after them its marker.
 /// Nothing would end that transaction any more.
-fn end_what_was_cleaned(
+fn close_compacted_txns(
     segments: &[Arc<Segment>],
-    producers: &mut Producers,
-    at: Offset,
+    producers: &mut ProducerStateTable,
+    offset: Offset,
 ) -> Result<(), LogFault> {
-    for (first, id) in producers.open.clone() {
+    for (first, id) in producers.ongoing_txns.clone() {
         if segments[0].base <= first
-            && !has_batch_of(segments, id, first..at).map_err(ScanStop::into_fault)?
+            && !has_producer_batch(segments, id, first..offset).map_err(ScanError::into_fault)?
         {
-            producers.close(id);
+            producers.close_txn(id);
         }
     }
     Ok(())
 }
 
-fn has_batch_of(segments: &[Arc<Segment>], id: ProducerId, among: Range<Offset>) -> Result<bool, ScanStop> {
-    let first = segments.partition_point(|segment| segment.base <= among.start) - 1;
+fn has_producer_batch(
+    segments: &[Arc<Segment>],
+    id: ProducerId,
+    range: Range<Offset>,
+) -> Result<bool, ScanError> {
+    let first = segments.partition_point(|segment| segment.base <= range.start) - 1;
     for segment in segments[first..]
         .iter()
-        .take_while(|segment| segment.base < among.end)
+        .take_while(|segment| segment.base < range.end)
     {
-        let Some(start) = segment.find(among.start, segment.size())? else {
+        let Some(start) = segment.find(range.start, segment.size())? else {
             continue;
         };
-        let scanner = segment.scan(start.position, segment.size(), ReadAhead::Little);
-        let mut scanner = scanner.map_err(ScanStop::Fault)?;
+        let scanner = segment.scan(start.position, segment.size(), ReadAhead::Small);
+        let mut scanner = scanner.map_err(ScanError::Fault)?;
         while let Some(found) = scanner.next_header()?
-            && found.header.base_offset < among.end.0
+            && found.header.base_offset < range.end.0
         {
             if found.header.producer_id == id.0 {
                 return Ok(true);
@@ -103,7 +110,7 @@ fn has_batch_of(segments: &[Arc<Segment>], id: ProducerId, among: Range<Offset>)
 
 /// Tells the producers about a batch that is in the log; a transaction that it aborts goes into the segment's index.
 pub(crate) fn replay(
-    producers: &mut Producers,
+    producers: &mut ProducerStateTable,
     header: &BatchHeader,
     marker: Option<&Batch>,
     index: Option<&Segment>,
@@ -117,19 +124,21 @@ pub(crate) fn replay(
     let Some(marker) = marker.and_then(EndTxnMarker::from_batch) else {
         return Ok(());
     };
-    let how = match marker.committed {
-        true => TransactionEnd::Committed,
-        false => TransactionEnd::Aborted,
+    let result = match marker.committed {
+        true => TransactionResult::Committed,
+        false => TransactionResult::Aborted,
     };
-    let ended = producers.replay_marker(header, how, CoordinatorEpoch(marker.coordinator_epoch));
-    if let (Some(ended), Some(segment)) = (ended, index)
-        && ended.how == TransactionEnd::Aborted
+    let completed = producers.replay_marker(header, result, CoordinatorEpoch(marker.coordinator_epoch));
+    if let (Some(completed), Some(segment)) = (completed, index)
+        && completed.result == TransactionResult::Aborted
     {
-        segment.aborted.append(AbortedEntry {
-            producer: ended.producer,
-            first: ended.first,
-            last: ended.last,
-            last_stable: producers.first_open().unwrap_or(ended.last.next()),
+        segment.txn_index.append(AbortedTxn {
+            producer: completed.producer,
+            first_offset: completed.first_offset,
+            last_offset: completed.last_offset,
+            last_stable: producers
+                .first_undecided_offset()
+                .unwrap_or(completed.last_offset.next()),
         })?;
     }
     Ok(())

@@ -11,14 +11,14 @@ use std::collections::BTreeMap;
 use host::WallMs;
 use wire::batch::{BatchHeader, EndTxnMarker};
 
-use super::Producers;
+use super::ProducerStateTable;
 use crate::errors::AppendRefusal;
 use crate::types::{CoordinatorEpoch, ProducerEpoch};
 use ids::{LeaderEpoch, ProducerId};
 
 /// What becomes of a producer's epoch at the end of a transaction (T-32).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Epochs {
+pub enum EpochPolicy {
     /// It stays: transaction versions 0 and 1.
     Kept,
     /// Each transaction has its own, whose sequences begin at 0: version 2.
@@ -27,7 +27,7 @@ pub enum Epochs {
 
 /// A producer that is about to write in a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Entrant {
+pub struct TxnProducer {
     /// Who.
     pub producer: ProducerId,
     /// In which epoch.
@@ -35,122 +35,123 @@ pub struct Entrant {
     /// The first sequence of what it brings.
     pub sequence: i32,
     /// By the version of its request.
-    pub epochs: Epochs,
+    pub epoch_policy: EpochPolicy,
 }
 
 /// Shows at an append that no marker has come since a coordinator was asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Guard(pub u64);
+pub struct VerificationGuard(pub u64);
 
-impl Guard {
+impl VerificationGuard {
     /// One of no leadership: it begins no transaction.
-    pub const NONE: Guard = Guard(u64::MAX);
+    pub const NONE: VerificationGuard = VerificationGuard(u64::MAX);
 
-    fn new(under: LeaderEpoch, number: u32) -> Guard {
-        Guard(u64::from(under.0.cast_unsigned()) << 32 | u64::from(number))
+    fn new(leader_epoch: LeaderEpoch, number: u32) -> VerificationGuard {
+        VerificationGuard(u64::from(leader_epoch.0.cast_unsigned()) << 32 | u64::from(number))
     }
 
-    fn is_of(self, leadership: LeaderEpoch) -> bool {
-        self.0 >> 32 == u64::from(leadership.0.cast_unsigned())
+    fn is_for_epoch(self, leader_epoch: LeaderEpoch) -> bool {
+        self.0 >> 32 == u64::from(leader_epoch.0.cast_unsigned())
     }
 }
 
 /// Whether a coordinator must be asked before a producer writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Guarded {
+pub enum VerificationStatus {
     /// No: its transaction is open here, or the append will refuse it anyway.
-    Settled(Guard),
+    NotRequired(VerificationGuard),
     /// Yes.
-    Unverified(Guard),
+    Required(VerificationGuard),
 }
 
 /// What a batch is to a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum InTransaction {
+pub enum TxnAppend {
     /// Some of its records.
-    Records(Guard),
+    Records(VerificationGuard),
     /// Its end.
-    Marker(Epochs),
+    Marker(EpochPolicy),
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Given {
-    guard: Guard,
+#[doc(alias = "VerificationStateEntry")]
+struct VerificationEntry {
+    guard: VerificationGuard,
     /// Of the batches that came while nobody had answered yet.
     lowest_sequence: i32,
-    epochs: Epochs,
-    at: WallMs,
+    epoch_policy: EpochPolicy,
+    updated_at: WallMs,
 }
 
 /// The guards that are out.
 #[derive(Debug, Default)]
-pub(crate) struct Guards {
-    given: BTreeMap<(ProducerId, ProducerEpoch), Given>,
+pub(crate) struct VerificationGuards {
+    entries: BTreeMap<(ProducerId, ProducerEpoch), VerificationEntry>,
     count: u32,
 }
 
-impl Guards {
-    pub(crate) fn give(
+impl VerificationGuards {
+    pub(crate) fn issue(
         &mut self,
-        producers: &Producers,
-        entrant: Entrant,
-        under: LeaderEpoch,
+        producers: &ProducerStateTable,
+        txn_producer: TxnProducer,
+        leader_epoch: LeaderEpoch,
         now: WallMs,
-    ) -> Guarded {
-        let (producer, epoch) = (entrant.producer, entrant.epoch);
-        if producers.is_open(producer, epoch) || producers.check_epoch(producer, epoch).is_err() {
-            return Guarded::Settled(Guard::new(under, 0));
+    ) -> VerificationStatus {
+        let (producer, epoch) = (txn_producer.producer, txn_producer.epoch);
+        if producers.has_open_txn(producer, epoch) || producers.check_epoch(producer, epoch).is_err() {
+            return VerificationStatus::NotRequired(VerificationGuard::new(leader_epoch, 0));
         }
         self.count = self.count.checked_add(1).unwrap_or(1);
-        let new = Given {
-            guard: Guard::new(under, self.count),
-            lowest_sequence: entrant.sequence,
-            epochs: entrant.epochs,
-            at: now,
+        let new = VerificationEntry {
+            guard: VerificationGuard::new(leader_epoch, self.count),
+            lowest_sequence: txn_producer.sequence,
+            epoch_policy: txn_producer.epoch_policy,
+            updated_at: now,
         };
-        let given = self.given.entry((producer, epoch)).or_insert(new);
-        if !given.guard.is_of(under) {
-            *given = new;
+        let entry = self.entries.entry((producer, epoch)).or_insert(new);
+        if !entry.guard.is_for_epoch(leader_epoch) {
+            *entry = new;
         }
-        given.lowest_sequence = given.lowest_sequence.min(entrant.sequence);
-        (given.epochs, given.at) = (entrant.epochs, now);
-        Guarded::Unverified(given.guard)
+        entry.lowest_sequence = entry.lowest_sequence.min(txn_producer.sequence);
+        (entry.epoch_policy, entry.updated_at) = (txn_producer.epoch_policy, now);
+        VerificationStatus::Required(entry.guard)
     }
 
     /// Whether records may be appended with this guard.
     pub(crate) fn check(
         &self,
-        producers: &Producers,
+        producers: &ProducerStateTable,
         header: &BatchHeader,
-        guard: Guard,
-        under: LeaderEpoch,
+        guard: VerificationGuard,
+        leader_epoch: LeaderEpoch,
     ) -> Result<(), AppendRefusal> {
         let (producer, epoch) = (
             ProducerId(header.producer_id),
             ProducerEpoch(header.producer_epoch),
         );
         producers.check_epoch(producer, epoch)?;
-        if producers.is_open(producer, epoch) {
+        if producers.has_open_txn(producer, epoch) {
             return Ok(());
         }
-        if !guard.is_of(under) {
-            return Err(AppendRefusal::GuardOutdated);
+        if !guard.is_for_epoch(leader_epoch) {
+            return Err(AppendRefusal::StaleGuard);
         }
-        let given = self
-            .given
+        let entry = self
+            .entries
             .get(&(producer, epoch))
-            .filter(|given| given.guard == guard);
-        let given = given.ok_or(AppendRefusal::TransactionOver { producer })?;
+            .filter(|entry| entry.guard == guard);
+        let entry = entry.ok_or(AppendRefusal::TransactionEnded { producer })?;
         // Of a producer that is known the sequences tell by themselves what is missing.
-        let expected = match given.epochs {
-            Epochs::Kept => given.lowest_sequence,
-            Epochs::Bumped => 0,
+        let expected = match entry.epoch_policy {
+            EpochPolicy::Kept => entry.lowest_sequence,
+            EpochPolicy::Bumped => 0,
         };
         if !producers.by_id.contains_key(&producer) && header.base_sequence != expected {
             return Err(AppendRefusal::OutOfOrderSequence {
                 producer,
-                held: None,
-                given: header.base_sequence,
+                current: None,
+                actual: header.base_sequence,
             });
         }
         Ok(())
@@ -158,56 +159,63 @@ impl Guards {
 
     /// A batch was appended. Records need no guard any more; a marker takes away those of the transaction that it ends, but not
     /// those of the next, which may have been asked for already.
-    pub(crate) fn appended(&mut self, header: &BatchHeader, part: InTransaction) {
+    pub(crate) fn on_append(&mut self, header: &BatchHeader, txn_part: TxnAppend) {
         let (producer, epoch) = (
             ProducerId(header.producer_id),
             ProducerEpoch(header.producer_epoch),
         );
-        let last = match part {
-            InTransaction::Marker(Epochs::Bumped) => ProducerEpoch(epoch.0.saturating_sub(1)),
-            InTransaction::Marker(Epochs::Kept) | InTransaction::Records(_) => epoch,
+        let last = match txn_part {
+            TxnAppend::Marker(EpochPolicy::Bumped) => ProducerEpoch(epoch.0.saturating_sub(1)),
+            TxnAppend::Marker(EpochPolicy::Kept) | TxnAppend::Records(_) => epoch,
         };
-        let over = (producer, ProducerEpoch(i16::MIN))..=(producer, last);
-        while let Some((&key, _)) = self.given.range(over.clone()).next() {
-            self.given.remove(&key);
+        let ended = (producer, ProducerEpoch(i16::MIN))..=(producer, last);
+        while let Some((&key, _)) = self.entries.range(ended.clone()).next() {
+            self.entries.remove(&key);
         }
     }
 
     /// Forgets those that nobody has come back with (T-9).
-    pub(crate) fn expire(&mut self, now: WallMs, silent_ms: u64) {
-        let silent_ms = i64::try_from(silent_ms).unwrap_or(i64::MAX);
-        self.given
-            .retain(|_, given| now.0.saturating_sub(given.at.0) < silent_ms);
+    pub(crate) fn expire(&mut self, now: WallMs, expiration_ms: u64) {
+        let expiration_ms = i64::try_from(expiration_ms).unwrap_or(i64::MAX);
+        self.entries
+            .retain(|_, entry| now.0.saturating_sub(entry.updated_at.0) < expiration_ms);
     }
 }
 
-impl Producers {
-    fn is_open(&self, id: ProducerId, epoch: ProducerEpoch) -> bool {
+impl ProducerStateTable {
+    fn has_open_txn(&self, id: ProducerId, epoch: ProducerEpoch) -> bool {
         let producer = self.by_id.get(&id);
-        producer.is_some_and(|producer| producer.epoch == epoch && producer.open_from.is_some())
+        producer.is_some_and(|producer| producer.epoch == epoch && producer.txn_first_offset.is_some())
     }
 
     /// Whether a marker may follow what the producer wrote (T-27).
-    pub(crate) fn check_marker(&self, marker: EndTxnMarker, epochs: Epochs) -> Result<(), AppendRefusal> {
-        let (id, given) = (
+    pub(crate) fn check_marker(
+        &self,
+        marker: EndTxnMarker,
+        epoch_policy: EpochPolicy,
+    ) -> Result<(), AppendRefusal> {
+        let (id, entry) = (
             ProducerId(marker.producer_id),
             ProducerEpoch(marker.producer_epoch),
         );
-        self.check_epoch(id, given)?;
+        self.check_epoch(id, entry)?;
         // In its own epoch it is the marker of the transaction before, come late, and would end the one that is open.
-        if epochs == Epochs::Bumped && self.is_open(id, given) && given.0 != i16::MAX {
+        if epoch_policy == EpochPolicy::Bumped && self.has_open_txn(id, entry) && entry.0 != i16::MAX {
             return Err(AppendRefusal::StaleProducerEpoch {
                 producer: id,
-                held: given,
-                given,
+                current: entry,
+                actual: entry,
             });
         }
-        let held = self
+        let current = self
             .by_id
             .get(&id)
             .and_then(|producer| producer.coordinator_epoch);
-        match (held, CoordinatorEpoch(marker.coordinator_epoch)) {
-            (Some(held), given) if given < held => Err(AppendRefusal::StaleCoordinator { held, given }),
+        match (current, CoordinatorEpoch(marker.coordinator_epoch)) {
+            (Some(current), entry) if entry < current => Err(AppendRefusal::StaleCoordinatorEpoch {
+                current,
+                actual: entry,
+            }),
             _ => Ok(()),
         }
     }

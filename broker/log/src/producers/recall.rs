@@ -6,66 +6,66 @@
 
 use std::sync::Arc;
 
-use super::Producers;
+use super::ProducerStateTable;
 use crate::errors::LogFault;
-use crate::segment::{ReadAhead, ScanStop, Segment};
+use crate::segment::{ReadAhead, ScanError, Segment};
 use ids::Offset;
 
 /// How much of the log before the snapshot is looked at. Five batches of a client with its defaults have 80 KiB.
-const RECALLED_BYTES: u32 = 256 * 1024;
+const MAX_SCAN_BYTES: u32 = 256 * 1024;
 
 /// Completes what was loaded from a snapshot that stands at `at`.
-pub(super) fn recall(
+pub(super) fn reload_recent_batches(
     segments: &[Arc<Segment>],
-    producers: &mut Producers,
-    at: Offset,
+    producers: &mut ProducerStateTable,
+    offset: Offset,
 ) -> Result<(), LogFault> {
     #[cfg(feature = "mutants")]
     if crate::mutants::orderly_stop_keeps_one_batch() {
         return Ok(());
     }
-    if !producers.lack_batches() {
+    if !producers.lacks_recent_batches() {
         return Ok(());
     }
-    let before = segments.partition_point(|segment| segment.base < at);
-    let (mut parts, mut left) = (Vec::new(), RECALLED_BYTES);
+    let before = segments.partition_point(|segment| segment.base < offset);
+    let (mut parts, mut remaining) = (Vec::new(), MAX_SCAN_BYTES);
     for segment in segments[..before].iter().rev() {
-        let end = match segment.find(at, segment.size()) {
-            Ok(place) => place.map_or(segment.size(), |place| place.position),
-            Err(stop) => return tolerated(stop),
+        let end = match segment.find(offset, segment.size()) {
+            Ok(location) => location.map_or(segment.size(), |location| location.position),
+            Err(error) => return ignore_corruption(error),
         };
-        let from = end.saturating_sub(left);
+        let from = end.saturating_sub(remaining);
         let entry = segment
-            .lookups()
+            .indexes()
             .offsets
             .last_where(|entry| entry.position <= from)?;
         let from = entry.map_or(0, |entry| entry.position);
         parts.push((segment, from, end));
-        left = left.saturating_sub(end - from);
-        if left == 0 {
+        remaining = remaining.saturating_sub(end - from);
+        if remaining == 0 {
             break;
         }
     }
-    let mut found = Producers::default();
+    let mut found = ProducerStateTable::default();
     for (segment, from, end) in parts.into_iter().rev() {
-        let mut scanner = segment.scan(from, end, ReadAhead::Little)?;
+        let mut scanner = segment.scan(from, end, ReadAhead::Small)?;
         loop {
             match scanner.next_header() {
                 Ok(Some(batch)) if batch.header.attributes.is_control() => {}
                 Ok(Some(batch)) => found.replay_data(&batch.header),
                 Ok(None) => break,
-                Err(stop) => return tolerated(stop),
+                Err(error) => return ignore_corruption(error),
             }
         }
     }
-    producers.complete_from(&found);
+    producers.fill_batches_from(&found);
     Ok(())
 }
 
 /// Whoever needs the damaged place tells of it; what is known without it is what the snapshot says.
-fn tolerated(stop: ScanStop) -> Result<(), LogFault> {
-    match stop {
-        ScanStop::Bad { .. } => Ok(()),
-        ScanStop::Fault(fault) => Err(fault),
+fn ignore_corruption(error: ScanError) -> Result<(), LogFault> {
+    match error {
+        ScanError::Corrupt { .. } => Ok(()),
+        ScanError::Fault(fault) => Err(fault),
     }
 }

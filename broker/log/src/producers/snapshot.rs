@@ -11,19 +11,19 @@
 
 use std::collections::VecDeque;
 
-use super::{Producer, Producers, SequencedBatch, go_back};
+use super::{BatchMetadata, ProducerStateEntry, ProducerStateTable, decrement_sequence};
 use crate::types::{CoordinatorEpoch, ProducerEpoch};
 use ids::{Offset, ProducerId};
 
 /// Largest snapshot that is read: more than two million producers.
-pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 512 * 1024 * 1024;
+pub(crate) const MAX_SNAPSHOT_BYTES: u64 = 512 * 1024 * 1024;
 
 const VERSION: i16 = 1;
 const HEADER_BYTES: usize = 6;
 const ENTRY_BYTES: usize = 46;
 
 /// The bytes of a snapshot.
-pub(crate) fn encode(producers: &Producers) -> Vec<u8> {
+pub(crate) fn encode(producers: &ProducerStateTable) -> Vec<u8> {
     let mut body = vec![0; 4];
     let mut count = 0_i32;
     for (id, producer) in producers.iter() {
@@ -42,7 +42,7 @@ pub(crate) fn encode(producers: &Producers) -> Vec<u8> {
             producer,
             last,
             producer.last_timestamp,
-            producer.open_from,
+            producer.txn_first_offset,
         );
         count += 1;
     }
@@ -57,27 +57,27 @@ pub(crate) fn encode(producers: &Producers) -> Vec<u8> {
 fn encode_entry(
     body: &mut Vec<u8>,
     id: ProducerId,
-    producer: &Producer,
-    batch: Option<&SequencedBatch>,
+    producer: &ProducerStateEntry,
+    batch: Option<&BatchMetadata>,
     timestamp: i64,
-    open_from: Option<Offset>,
+    txn_first_offset: Option<Offset>,
 ) {
     let delta = batch.map_or(0, |batch| {
-        i32::try_from(batch.last.0 - batch.first.0).unwrap_or(0)
+        i32::try_from(batch.last_offset.0 - batch.first_offset.0).unwrap_or(0)
     });
     let coordinator_epoch = producer.coordinator_epoch.map_or(-1, |epoch| epoch.0);
     body.extend_from_slice(&id.0.to_be_bytes());
     body.extend_from_slice(&producer.epoch.0.to_be_bytes());
     body.extend_from_slice(&batch.map_or(-1, |batch| batch.last_sequence).to_be_bytes());
-    body.extend_from_slice(&batch.map_or(-1, |batch| batch.last.0).to_be_bytes());
+    body.extend_from_slice(&batch.map_or(-1, |batch| batch.last_offset.0).to_be_bytes());
     body.extend_from_slice(&delta.to_be_bytes());
     body.extend_from_slice(&timestamp.to_be_bytes());
     body.extend_from_slice(&coordinator_epoch.to_be_bytes());
-    body.extend_from_slice(&open_from.map_or(-1, |first| first.0).to_be_bytes());
+    body.extend_from_slice(&txn_first_offset.map_or(-1, |first| first.0).to_be_bytes());
 }
 
 /// Reads what [`encode`] writes; `None` if the version, the checksum or the length is wrong.
-pub(crate) fn decode(bytes: &[u8]) -> Option<Producers> {
+pub(crate) fn decode(bytes: &[u8]) -> Option<ProducerStateTable> {
     let (header, body) = bytes.split_at_checked(HEADER_BYTES)?;
     if header[..2] != VERSION.to_be_bytes() || header[2..] != crc32c::crc32c(body).to_be_bytes() {
         return None;
@@ -87,37 +87,37 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<Producers> {
     if entries.len() != count.checked_mul(ENTRY_BYTES)? {
         return None;
     }
-    let mut producers = Producers::default();
+    let mut producers = ProducerStateTable::default();
     for entry in entries.chunks_exact(ENTRY_BYTES) {
         let (id, producer) = decode_producer(entry)?;
-        producers.remember(id, producer);
+        producers.load_entry(id, producer);
     }
     Some(producers)
 }
 
-fn decode_producer(entry: &[u8]) -> Option<(ProducerId, Producer)> {
+fn decode_producer(entry: &[u8]) -> Option<(ProducerId, ProducerStateEntry)> {
     let i64_at = |at: usize| entry[at..].first_chunk().map(|bytes| i64::from_be_bytes(*bytes));
     let i32_at = |at: usize| entry[at..].first_chunk().map(|bytes| i32::from_be_bytes(*bytes));
     let (last_sequence, last, delta) = (i32_at(10)?, i64_at(14)?, i32_at(22)?);
     let timestamp = i64_at(26)?;
     let mut batches = VecDeque::new();
     if 0 <= last {
-        batches.push_back(SequencedBatch {
-            first_sequence: go_back(last_sequence, delta),
+        batches.push_back(BatchMetadata {
+            first_sequence: decrement_sequence(last_sequence, delta),
             last_sequence,
-            first: Offset(last.checked_sub(i64::from(delta))?),
-            last: Offset(last),
+            first_offset: Offset(last.checked_sub(i64::from(delta))?),
+            last_offset: Offset(last),
             timestamp,
         });
     }
-    let producer = Producer {
+    let producer = ProducerStateEntry {
         epoch: ProducerEpoch(i16::from_be_bytes(*entry[8..].first_chunk()?)),
         batches,
         coordinator_epoch: Some(i32_at(34)?)
             .filter(|epoch| 0 <= *epoch)
             .map(CoordinatorEpoch),
         last_timestamp: timestamp,
-        open_from: Some(i64_at(38)?).filter(|first| 0 <= *first).map(Offset),
+        txn_first_offset: Some(i64_at(38)?).filter(|first| 0 <= *first).map(Offset),
     };
     Some((ProducerId(i64_at(0)?), producer))
 }
@@ -127,23 +127,23 @@ mod tests {
 
     use super::*;
 
-    fn sample() -> Producers {
-        let mut producers = Producers::default();
-        let batch = SequencedBatch {
+    fn sample() -> ProducerStateTable {
+        let mut producers = ProducerStateTable::default();
+        let batch = BatchMetadata {
             first_sequence: 4,
             last_sequence: 6,
-            first: Offset(100),
-            last: Offset(102),
+            first_offset: Offset(100),
+            last_offset: Offset(102),
             timestamp: 1_000,
         };
-        producers.remember(
+        producers.load_entry(
             ProducerId(0x1122),
-            Producer {
+            ProducerStateEntry {
                 epoch: ProducerEpoch(3),
                 batches: VecDeque::from([batch]),
                 coordinator_epoch: None,
                 last_timestamp: 1_000,
-                open_from: Some(Offset(100)),
+                txn_first_offset: Some(Offset(100)),
             },
         );
         producers
@@ -173,24 +173,24 @@ mod tests {
     /// Of what a file says of one producer, Kafka and earlier versions of this program keep the last entry.
     #[test]
     fn each_batch_has_an_entry_and_the_last_one_says_all_that_a_single_one_would() {
-        let batch = |at: i32| SequencedBatch {
+        let batch = |at: i32| BatchMetadata {
             first_sequence: 3 * at,
             last_sequence: 3 * at + 2,
-            first: Offset(i64::from(10 * at)),
-            last: Offset(i64::from(10 * at + 2)),
+            first_offset: Offset(i64::from(10 * at)),
+            last_offset: Offset(i64::from(10 * at + 2)),
             timestamp: i64::from(at),
         };
-        let producer = |from: i32| Producer {
+        let producer = |from: i32| ProducerStateEntry {
             epoch: ProducerEpoch(1),
             batches: (from..7).map(batch).collect(),
             coordinator_epoch: Some(CoordinatorEpoch(4)),
             last_timestamp: 6,
-            open_from: Some(Offset(20)),
+            txn_first_offset: Some(Offset(20)),
         };
-        let (mut all, mut last) = (Producers::default(), Producers::default());
+        let (mut all, mut last) = (ProducerStateTable::default(), ProducerStateTable::default());
         for id in [5, 6] {
-            all.remember(ProducerId(id), producer(2));
-            last.remember(ProducerId(id), producer(6));
+            all.load_entry(ProducerId(id), producer(2));
+            last.load_entry(ProducerId(id), producer(6));
         }
         let bytes = encode(&all);
 
@@ -218,6 +218,9 @@ mod tests {
             flipped[at] ^= 1;
             assert_eq!(decode(&flipped), None, "byte {at}");
         }
-        assert_eq!(decode(&encode(&Producers::default())), Some(Producers::default()));
+        assert_eq!(
+            decode(&encode(&ProducerStateTable::default())),
+            Some(ProducerStateTable::default())
+        );
     }
 }

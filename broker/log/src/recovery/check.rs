@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use wire::batch::{Batch, EndTxnMarker};
 
-use super::segments::Recovery;
+use super::segments::LogLoader;
 use crate::errors::LogFault;
-use crate::files::remove_if_there;
-use crate::segment::{FileSizes, ReadAhead, ScanStop, Segment};
+use crate::files::remove_if_exists;
+use crate::segment::{FileSizes, ReadAhead, ScanError, Segment};
 use ids::Offset;
 
 /// Where a scan may begin, and what is known up to there.
@@ -18,9 +18,9 @@ struct ScanStart {
 }
 
 /// The result of a scan.
-struct Scanned {
+struct ScanResult {
     /// The position of the first bad batch, and what is wrong with it.
-    bad: Option<(u64, String)>,
+    corruption: Option<(u64, String)>,
     has_aborts: bool,
 }
 
@@ -35,10 +35,10 @@ pub(super) enum SegmentRole {
     Active,
 }
 
-impl Recovery<'_> {
+impl LogLoader<'_> {
     /// Checks a segment from its start, or from the recovery point if the index leads there. Cuts its file at the first
     /// bad batch, and then returns the bytes cut off and why.
-    pub(super) fn check(
+    pub(super) fn recover_segment(
         &mut self,
         base: Offset,
         sizes: FileSizes,
@@ -46,67 +46,72 @@ impl Recovery<'_> {
         role: SegmentRole,
     ) -> Result<Option<(u64, String)>, LogFault> {
         let indexed = match trusted {
-            Some(point) if !self.rebuild_epochs => self.start_at(base, sizes, point)?,
+            Some(recovery_point) if !self.rebuild_epochs => {
+                self.scan_from_index(base, sizes, recovery_point)?
+            }
             _ => None,
         };
         let start = match indexed {
             Some(start) => start,
-            None => self.start_anew(base, sizes, trusted, role)?,
+            None => self.scan_from_start(base, sizes, trusted, role)?,
         };
         self.report.rebuilt_segments += 1;
         let segment = start.segment.clone();
-        let Scanned { bad, has_aborts } = self.scan(start, sizes.log)?;
-        if let Some((at, _)) = &bad {
+        let ScanResult {
+            corruption,
+            has_aborts,
+        } = self.scan(start, sizes.log)?;
+        if let Some((position, _)) = &corruption {
             let file = segment.log.get()?;
-            file.set_len(*at)
+            file.set_len(*position)
                 .map_err(LogFault::io("truncate", segment.log.path()))?;
         }
         match role {
             SegmentRole::Active => {}
             SegmentRole::Unsynced => keep_in_memory_if_full(segment.unload())?,
             // The offset index waits until the transaction index is durable: while it is missing, a start repeats the rebuild.
-            SegmentRole::Durable if has_aborts => self.unsealed.push(Arc::clone(&segment)),
+            SegmentRole::Durable if has_aborts => self.stale_txn_indexes.push(Arc::clone(&segment)),
             SegmentRole::Durable => save_and_unload(&segment)?,
         }
         self.segments.push(segment);
-        Ok(bad.map(|(at, what)| (u64::from(sizes.log) - at, what)))
+        Ok(corruption.map(|(position, reason)| (u64::from(sizes.log) - position, reason)))
     }
 
     /// Indexes all batches up to the end, or up to the first bad one.
-    fn scan(&mut self, start: ScanStart, end: u32) -> Result<Scanned, LogFault> {
+    fn scan(&mut self, start: ScanStart, end: u32) -> Result<ScanResult, LogFault> {
         let ScanStart {
             segment,
             position,
             mut expected,
         } = start;
-        let mut scanner = segment.scan(position, end, ReadAhead::Much)?;
+        let mut scanner = segment.scan(position, end, ReadAhead::Large)?;
         segment.set_size(position);
-        let (mut since_index, mut newest_epoch, mut has_aborts) = (0, -1, false);
-        let bad = loop {
-            let (at, batch) = match scanner.next_batch() {
+        let (mut bytes_since_index, mut newest_epoch, mut has_aborts) = (0, -1, false);
+        let corruption = loop {
+            let (pos, batch) = match scanner.next_batch() {
                 Ok(Some(found)) => found,
                 Ok(None) => break None,
-                Err(ScanStop::Bad { position, what, .. }) => break Some((position, what)),
-                Err(ScanStop::Fault(fault)) => return Err(fault),
+                Err(ScanError::Corrupt { position, reason, .. }) => break Some((position, reason)),
+                Err(ScanError::Fault(fault)) => return Err(fault),
             };
-            if let Some(what) = flaw(&batch, segment.base, expected) {
-                break Some((at, what));
+            if let Some(reason) = invalid_batch_reason(&batch, segment.base, expected) {
+                break Some((pos, reason));
             }
             let header = &batch.header;
             // No leader writes under an epoch that is over: this is the rest of what was cut off before a power loss.
             if 0 <= header.partition_leader_epoch && header.partition_leader_epoch < newest_epoch {
-                let (given, held) = (header.partition_leader_epoch, newest_epoch);
+                let (actual, current) = (header.partition_leader_epoch, newest_epoch);
                 break Some((
-                    at,
-                    format!("a batch of leader epoch {given} behind one of {held}"),
+                    pos,
+                    format!("a batch of leader epoch {actual} behind one of {current}"),
                 ));
             }
             newest_epoch = newest_epoch.max(header.partition_leader_epoch);
-            self.note_epoch(header.partition_leader_epoch, header.base_offset);
-            segment.note(
+            self.assign_epoch(header.partition_leader_epoch, header.base_offset);
+            segment.index_batch(
                 header,
-                at as u32,
-                &mut since_index,
+                pos as u32,
+                &mut bytes_since_index,
                 self.config.index_interval_bytes,
             )?;
             has_aborts |= EndTxnMarker::from_batch(&batch).is_some_and(|marker| !marker.committed);
@@ -114,14 +119,17 @@ impl Recovery<'_> {
             expected = Offset(header.last_offset()).next();
         };
         self.log_end = expected;
-        Ok(Scanned { bad, has_aborts })
+        Ok(ScanResult {
+            corruption,
+            has_aborts,
+        })
     }
 
     /// The beginning of a segment, whose indexes are forgotten.
     ///
     /// Those of the last segment after a crash stay if they lead nowhere: the next start would begin here again, and to remove and
     /// make two files for each of thousands of short logs would be most of this one.
-    fn start_anew(
+    fn scan_from_start(
         &self,
         base: Offset,
         sizes: FileSizes,
@@ -134,7 +142,7 @@ impl Recovery<'_> {
             .into_iter()
             .filter(|_| !is_active || 0 < sizes.index);
         for path in indexes.chain([aborted]) {
-            remove_if_there(&*self.host.disk, &path)?;
+            remove_if_exists(&*self.host.disk, &path)?;
         }
         let segment = Segment::without_indexes(&self.host.disk, self.dir, base, sizes.log);
         Ok(ScanStart {
@@ -146,40 +154,53 @@ impl Recovery<'_> {
 
     /// The last indexed batch before the recovery point, if the indexes up to there make sense and the batch is whole:
     /// everything before it was synced together with them.
-    fn start_at(&self, base: Offset, sizes: FileSizes, point: Offset) -> Result<Option<ScanStart>, LogFault> {
-        if point <= base || sizes.index == 0 {
+    fn scan_from_index(
+        &self,
+        base: Offset,
+        sizes: FileSizes,
+        recovery_point: Offset,
+    ) -> Result<Option<ScanStart>, LogFault> {
+        if recovery_point <= base || sizes.index == 0 {
             return Ok(None);
         }
         // The index of aborted transactions is filled again by the replay that follows.
-        let segment = Segment::on_disk(&self.host.disk, self.dir, base, FileSizes { aborted: 0, ..sizes });
-        segment.aborted.cut_file()?;
+        let segment = Segment::on_disk(
+            &self.host.disk,
+            self.dir,
+            base,
+            FileSizes {
+                txn_index: 0,
+                ..sizes
+            },
+        );
+        segment.txn_index.truncate_file()?;
         segment.load()?;
-        let relative = u32::try_from(point.0 - base.0).unwrap_or(u32::MAX);
+        let relative = u32::try_from(recovery_point.0 - base.0).unwrap_or(u32::MAX);
         let entry = {
-            let mut lookups = segment.lookups_mut();
-            let kept = lookups
+            let mut indexes = segment.indexes_mut();
+            let kept = indexes
                 .offsets
-                .growing_while(|e| (e.relative, e.position), |e| e.relative < relative);
-            lookups.offsets.truncate(kept)?;
-            let last = lookups.offsets.last()?;
+                .monotonic_prefix_len(|e| (e.relative, e.position), |e| e.relative < relative);
+            indexes.offsets.truncate(kept)?;
+            let last = indexes.offsets.last()?;
             let Some(entry) = last.filter(|entry| entry.position < sizes.log) else {
                 return Ok(None);
             };
-            let times = lookups
+            let times = indexes
                 .times
-                .growing_while(|e| (e.relative, 0), |e| e.relative <= entry.relative);
-            lookups.times.truncate(times)?;
+                .monotonic_prefix_len(|e| (e.relative, 0), |e| e.relative <= entry.relative);
+            indexes.times.truncate(times)?;
             entry
         };
         // It is read from the index that was just cut.
-        segment.peak()?;
+        segment.max_timestamp()?;
         let found = segment
-            .scan(entry.position, sizes.log, ReadAhead::Little)?
+            .scan(entry.position, sizes.log, ReadAhead::Small)?
             .next_batch();
         let batch = match found {
             Ok(Some((_, batch))) => batch,
-            Ok(None) | Err(ScanStop::Bad { .. }) => return Ok(None),
-            Err(ScanStop::Fault(fault)) => return Err(fault),
+            Ok(None) | Err(ScanError::Corrupt { .. }) => return Ok(None),
+            Err(ScanError::Fault(fault)) => return Err(fault),
         };
         if batch.check().is_err() || batch.header.last_offset() != base.0 + i64::from(entry.relative) {
             return Ok(None);
@@ -195,19 +216,19 @@ impl Recovery<'_> {
 
 /// Writes the rebuilt offset and time indexes of a durable segment, and frees their memory.
 pub(super) fn save_and_unload(segment: &Segment) -> Result<(), LogFault> {
-    keep_in_memory_if_full(segment.save_rebuilt_indexes().and_then(|()| segment.unload()))
+    keep_in_memory_if_full(segment.sync_rebuilt_indexes().and_then(|()| segment.unload()))
 }
 
 /// The log can be read while indexes are only in memory.
 fn keep_in_memory_if_full(written: Result<(), LogFault>) -> Result<(), LogFault> {
     match written {
-        Err(fault) if fault.passes() => Ok(()),
+        Err(fault) if fault.is_retriable() => Ok(()),
         written => written,
     }
 }
 
 /// Why a batch that lies wholly in the file still cannot be the next one.
-fn flaw(batch: &Batch, base: Offset, expected: Offset) -> Option<String> {
+fn invalid_batch_reason(batch: &Batch, base: Offset, expected: Offset) -> Option<String> {
     let (first, last) = (batch.header.base_offset, batch.header.last_offset());
     if let Err(e) = batch.check() {
         return Some(e.to_string());

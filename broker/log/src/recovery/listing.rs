@@ -5,66 +5,70 @@ use std::path::{Path, PathBuf};
 
 use super::replacement;
 use crate::errors::LogFault;
-use crate::files::{CLEANED, DELETED, LogHost, file_name, parse_file_name, remove_if_there};
-use crate::joints::JOINT;
+use crate::files::{CLEANED, DELETED, LogHost, file_name, parse_file_name, remove_if_exists};
+use crate::joints::ROLL_MARKER;
 use crate::segment::FileSizes;
-use crate::segment::seals::{self, SEALS, Seals};
+use crate::segment::seals::{self, TXN_INDEX_CHECKPOINT, TxnIndexChecksums};
 use ids::Offset;
 
 /// What a partition's directory holds, once it is tidy.
-pub(super) struct Listing {
-    pub segments: BTreeMap<Offset, (FileSizes, Indexes)>,
+pub(super) struct DirListing {
+    pub segments: BTreeMap<Offset, (FileSizes, IndexPresence)>,
     pub snapshots: Vec<Offset>,
     /// Segments before which something is missing if there is a gap.
-    pub joints: BTreeSet<Offset>,
+    pub roll_markers: BTreeSet<Offset>,
     /// Files that are not what their names say, as they are called now.
-    pub set_aside: Vec<PathBuf>,
+    pub stray_files: Vec<PathBuf>,
     /// There is a `txnindex-checkpoint`.
-    has_seals: bool,
+    has_txn_checkpoint: bool,
 }
 
-impl Listing {
-    pub(super) fn seals(&self, host: &LogHost, dir: &Path) -> Result<Seals, LogFault> {
-        match self.has_seals {
+impl DirListing {
+    pub(super) fn read_txn_checksums(
+        &self,
+        host: &LogHost,
+        dir: &Path,
+    ) -> Result<TxnIndexChecksums, LogFault> {
+        match self.has_txn_checkpoint {
             true => seals::read(host, dir),
-            false => Ok(Seals::new()),
+            false => Ok(TxnIndexChecksums::new()),
         }
     }
 }
 
 /// Whether a segment's offset index exists (L-10).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Indexes {
+pub(super) enum IndexPresence {
     Present,
     Missing,
 }
 
 /// Finishes, or removes, what an earlier process was in the middle of (L-18).
-pub(super) fn list_and_tidy(host: &LogHost, dir: &Path) -> Result<Listing, LogFault> {
-    let mut listing = Listing {
+pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing, LogFault> {
+    let mut listing = DirListing {
         segments: BTreeMap::new(),
         snapshots: Vec::new(),
-        joints: BTreeSet::new(),
-        set_aside: Vec::new(),
-        has_seals: false,
+        roll_markers: BTreeSet::new(),
+        stray_files: Vec::new(),
+        has_txn_checkpoint: false,
     };
     let mut by_suffix: BTreeMap<(Offset, &str), u64> = BTreeMap::new();
     let list = || host.disk.list(dir).map_err(LogFault::io("list", dir));
     let mut entries = list()?;
-    if let Some(set_aside) = replacement::settle(host, dir, &entries)? {
-        listing.set_aside = set_aside;
+    if let Some(stray_files) = replacement::complete_swap(host, dir, &entries)? {
+        listing.stray_files = stray_files;
         entries = list()?;
     }
     for entry in &entries {
         let name = entry.name.as_str();
-        listing.has_seals |= name == SEALS;
-        if let Some(base) = parse_file_name(name, JOINT) {
-            listing.joints.insert(base);
+        listing.has_txn_checkpoint |= name == TXN_INDEX_CHECKPOINT;
+        if let Some(base) = parse_file_name(name, ROLL_MARKER) {
+            listing.roll_markers.insert(base);
         } else if [DELETED, CLEANED, ".tmp"]
             .iter()
             .any(|suffix| name.ends_with(suffix))
         {
-            remove_if_there(&*host.disk, &dir.join(name))?;
+            remove_if_exists(&*host.disk, &dir.join(name))?;
         }
         for suffix in [".log", ".index", ".timeindex", ".txnindex"] {
             if let Some(base) = parse_file_name(name, suffix) {
@@ -76,25 +80,25 @@ pub(super) fn list_and_tidy(host: &LogHost, dir: &Path) -> Result<Listing, LogFa
     for (base, suffix) in by_suffix.keys() {
         let size = |suffix| by_suffix.get(&(*base, suffix)).copied();
         let Some(log) = size(".log") else {
-            remove_if_there(&*host.disk, &dir.join(file_name(*base, suffix)))?;
+            remove_if_exists(&*host.disk, &dir.join(file_name(*base, suffix)))?;
             continue;
         };
-        let log = u32::try_from(log).map_err(|_| LogFault::Damaged {
+        let log = u32::try_from(log).map_err(|_| LogFault::Corrupt {
             path: dir.join(file_name(*base, ".log")),
             position: u64::from(u32::MAX),
-            what: "a segment of 4 GiB or more".to_owned(),
+            reason: "a segment of 4 GiB or more".to_owned(),
         })?;
         let (index, time_index) = (size(".index"), size(".timeindex"));
-        let whole = |size: Option<u64>, entry| size.is_some_and(|size| size % entry == 0);
-        let indexes = match whole(index, 8) && whole(time_index, 12) {
-            true => Indexes::Present,
-            false => Indexes::Missing,
+        let is_aligned = |size: Option<u64>, entry| size.is_some_and(|size| size % entry == 0);
+        let indexes = match is_aligned(index, 8) && is_aligned(time_index, 12) {
+            true => IndexPresence::Present,
+            false => IndexPresence::Missing,
         };
         let sizes = FileSizes {
             log,
             index: index.unwrap_or(0),
             time_index: time_index.unwrap_or(0),
-            aborted: size(".txnindex").unwrap_or(0),
+            txn_index: size(".txnindex").unwrap_or(0),
         };
         listing.segments.insert(*base, (sizes, indexes));
     }

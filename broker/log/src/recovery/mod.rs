@@ -17,18 +17,18 @@ use std::sync::Arc;
 
 use host::WallMs;
 
-use self::listing::list_and_tidy;
-use self::segments::Recovery;
+use self::listing::list_and_clean_up;
+use self::segments::LogLoader;
 use crate::checkpoint;
 use crate::config::LogConfig;
-use crate::epochs::EpochHistory;
+use crate::epochs::LeaderEpochCache;
 use crate::errors::LogFault;
 use crate::files::{EPOCH_CHECKPOINT, LogHost, PARTITION_METADATA, read_text};
-use crate::log::{Active, AgeFrom, Bounds, Log, LogParts, Names};
+use crate::log::{ActiveSegment, DirState, Log, LogBounds, LogParts, RollTimestamp};
 use crate::segment::Segment;
 use ids::Offset;
 
-pub use self::report::{OpenReport, Opening, TailCut};
+pub use self::report::{OpenOptions, OpenReport, TruncatedTail};
 
 impl Log {
     /// Opens the log in a directory, recovering it if need be (L-16 to L-21). On a full disk, too: what a start writes down is
@@ -42,74 +42,75 @@ impl Log {
         host: &LogHost,
         dir: &Path,
         config: LogConfig,
-        opening: Opening,
+        options: OpenOptions,
         now: WallMs,
     ) -> Result<(Log, OpenReport), LogFault> {
-        let listing = list_and_tidy(host, dir)?;
+        let listing = list_and_clean_up(host, dir)?;
         let epochs = read_text(host, &dir.join(EPOCH_CHECKPOINT))?.and_then(|t| checkpoint::parse_epochs(&t));
-        let topic = read_text(host, &dir.join(PARTITION_METADATA))?.and_then(|t| checkpoint::parse_topic(&t));
-        let seals = listing.seals(host, dir)?;
-        let mut recovery = Recovery {
+        let topic = read_text(host, &dir.join(PARTITION_METADATA))?
+            .and_then(|t| checkpoint::parse_partition_metadata(&t));
+        let checksums = listing.read_txn_checksums(host, dir)?;
+        let mut recovery = LogLoader {
             host,
             dir,
             config: &config,
-            seals: &seals,
-            unsealed: Vec::new(),
+            txn_checksums: &checksums,
+            stale_txn_indexes: Vec::new(),
             rebuild_epochs: epochs.is_none(),
-            epochs: EpochHistory::from_entries(epochs.unwrap_or_default()),
+            epochs: LeaderEpochCache::from_entries(epochs.unwrap_or_default()),
             segments: Vec::new(),
             log_end: Offset::ZERO,
             report: OpenReport::default(),
         };
-        let checked_from = recovery.run(&listing, opening)?;
-        let log_start = recovery.settle_log_start(opening)?;
-        let epochs_file = recovery.settle_epochs(log_start)?;
-        let (producers, snapshot_at) =
-            recovery.producers(&listing.snapshots, log_start, checked_from, now)?;
+        let checked_from = recovery.load_segments(&listing, options)?;
+        let log_start = recovery.recover_log_start(options)?;
+        let epoch_checkpoint = recovery.recover_epochs(log_start)?;
+        let (producers, snapshot_offset) =
+            recovery.rebuild_producer_state(&listing.snapshots, log_start, checked_from, now)?;
 
         let (segments, log_end) = (recovery.segments, recovery.log_end);
         let (epochs, report) = (recovery.epochs, recovery.report);
-        let high_watermark = opening.high_watermark.clamp(log_start, log_end);
-        let recovery_point = opening.recover_from.unwrap_or(log_end).min(log_end);
-        let active = Active::new(host, &config, age_of_last(&segments), now);
+        let high_watermark = options.high_watermark.clamp(log_start, log_end);
+        let recovery_point = options.recover_from.unwrap_or(log_end).min(log_end);
+        let active = ActiveSegment::new(host, &config, active_roll_timestamp(&segments), now);
         // A log that was closed cleanly and is only looked at needs no sync.
-        let names = match opening.recover_from.is_none() && report == OpenReport::default() {
-            true => Names::AsBefore,
-            false => Names::Changed,
+        let dir_state = match options.recover_from.is_none() && report == OpenReport::default() {
+            true => DirState::Unchanged,
+            false => DirState::Changed,
         };
-        let bounds = Bounds {
+        let bounds = LogBounds {
             log_start,
             last_stable: log_start,
             high_watermark,
             log_end,
         };
-        let mut log = Log::assemble(LogParts {
+        let mut log = Log::from_parts(LogParts {
             host: host.clone(),
             dir: dir.to_owned(),
             config,
-            topic,
+            topic_id: topic,
             segments,
             active,
             bounds,
             recovery_point,
             epochs,
-            epochs_file,
+            epoch_checkpoint,
             producers,
-            seals,
-            snapshot_at,
-            names,
+            txn_checksums: checksums,
+            snapshot_offset,
+            dir_state,
         });
-        log.was_cleaned(opening.cleaned_upto, now);
-        log.seal_aborted()?;
-        log.save_recovered(opening.recover_from, report.tail_cut.is_some())?;
-        log.publish(high_watermark, log.last_stable_below(high_watermark));
+        log.restore_cleaner_state(options.first_dirty_offset, now);
+        log.checkpoint_txn_indexes()?;
+        log.rewrite_recovered(options.recover_from, report.truncated_tail.is_some())?;
+        log.publish(high_watermark, log.last_stable_offset(high_watermark));
         Ok((log, report))
     }
 }
 
-fn age_of_last(segments: &[Arc<Segment>]) -> AgeFrom {
+fn active_roll_timestamp(segments: &[Arc<Segment>]) -> RollTimestamp {
     match segments[segments.len() - 1].size() {
-        0 => AgeFrom::Empty,
-        _ => AgeFrom::Unknown,
+        0 => RollTimestamp::Empty,
+        _ => RollTimestamp::Unknown,
     }
 }

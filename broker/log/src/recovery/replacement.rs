@@ -15,50 +15,50 @@ use std::path::{Path, PathBuf};
 use host::{DirEntry, OpenMode};
 
 use crate::errors::LogFault;
-use crate::files::{CLEANED, LogHost, SWAP, file_name, remove_if_there};
-use crate::segment::{ReadAhead, Scanner, Segment};
+use crate::files::{CLEANED, LogHost, SWAP, file_name, remove_if_exists};
+use crate::segment::{BatchScanner, ReadAhead, Segment};
 use ids::Offset;
 
 /// Finishes or undoes it. Returns the files that were set aside, as they are called now; `None` if nothing was replaced.
-pub(super) fn settle(
+pub(super) fn complete_swap(
     host: &LogHost,
     dir: &Path,
     entries: &[DirEntry],
 ) -> Result<Option<Vec<PathBuf>>, LogFault> {
     let names = |suffix: &'static str| {
         let named = entries.iter().map(|entry| entry.name.as_str());
-        named.filter_map(move |name| Some((base_of(name)?, name.strip_suffix(suffix)?)))
+        named.filter_map(move |name| Some((parse_base_offset(name)?, name.strip_suffix(suffix)?)))
     };
     if names(SWAP).next().is_none() {
         return Ok(None);
     }
     let disk = &*host.disk;
-    let undone = names(CLEANED).map(|(base, _)| base).min();
+    let first_cleaned = names(CLEANED).map(|(base, _)| base).min();
     let mut new: Vec<(Offset, &str)> = Vec::new();
     for (base, name) in names(SWAP) {
-        match undone.is_some_and(|undone| undone <= base) {
+        match first_cleaned.is_some_and(|first_cleaned| first_cleaned <= base) {
             // These go before the others: alone they would look as if all had been renamed.
-            true => remove_if_there(disk, &dir.join(format!("{name}{SWAP}")))?,
+            true => remove_if_exists(disk, &dir.join(format!("{name}{SWAP}")))?,
             false => new.push((base, name)),
         }
     }
     let logs = || new.iter().filter(|(_, name)| name.ends_with(".log"));
     let mut replaced: Option<(Offset, Offset)> = None;
-    let mut is_whole = true;
+    let mut is_complete = true;
     for (base, name) in logs() {
-        let end = end_of(host, &dir.join(format!("{name}{SWAP}")), *base)?;
-        is_whole &= end.is_some_and(|end| *base < end);
+        let end = scan_end_offset(host, &dir.join(format!("{name}{SWAP}")), *base)?;
+        is_complete &= end.is_some_and(|end| *base < end);
         let end = end.unwrap_or(*base).max(base.next());
         replaced = Some(replaced.map_or((*base, end), |(from, to)| (from.min(*base), to.max(end))));
     }
     if let Some((from, to)) = replaced {
         // The old ones go from the lowest on: where the first is there, all are.
-        if !is_whole
+        if !is_complete
             && disk
                 .exists(&dir.join(file_name(from, ".log")))
                 .map_err(LogFault::io("look at", dir))?
         {
-            return set_aside(host, dir, &new).map(Some);
+            return rename_to_stray(host, dir, &new).map(Some);
         }
         remove_old(host, dir, entries, from, to)?;
     }
@@ -72,20 +72,20 @@ pub(super) fn settle(
 }
 
 /// The offset that every file of a segment begins with, whatever else it is called.
-fn base_of(name: &str) -> Option<Offset> {
+fn parse_base_offset(name: &str) -> Option<Offset> {
     let (digits, _) = name.split_once('.')?;
     let is_offset = digits.len() == 20 && digits.bytes().all(|b| b.is_ascii_digit());
     is_offset.then(|| digits.parse().ok().map(Offset)).flatten()
 }
 
 /// Where the batches of a file end; `None` if it cannot be walked to its end.
-fn end_of(host: &LogHost, path: &Path, base: Offset) -> Result<Option<Offset>, LogFault> {
+fn scan_end_offset(host: &LogHost, path: &Path, base: Offset) -> Result<Option<Offset>, LogFault> {
     let file = host
         .disk
         .open(path, OpenMode::Read)
         .map_err(LogFault::io("open", path))?;
     let size = file.len().map_err(LogFault::io("read", path))?;
-    Scanner::new(file, path.to_owned(), 0, size, ReadAhead::Little).end(base)
+    BatchScanner::new(file, path.to_owned(), 0, size, ReadAhead::Small).end(base)
 }
 
 fn remove_old(
@@ -95,21 +95,21 @@ fn remove_old(
     from: Offset,
     to: Offset,
 ) -> Result<(), LogFault> {
-    let bases = entries.iter().filter_map(|entry| base_of(&entry.name));
+    let bases = entries.iter().filter_map(|entry| parse_base_offset(&entry.name));
     let mut old: Vec<Offset> = bases.filter(|base| from <= *base && *base < to).collect();
     old.sort_unstable();
     old.dedup();
     for base in old {
         for path in Segment::paths(dir, base) {
-            remove_if_there(&*host.disk, &path)?;
+            remove_if_exists(&*host.disk, &path)?;
         }
     }
     Ok(())
 }
 
 /// What was to be replaced is all there: the files that are not whole only lose their names.
-fn set_aside(host: &LogHost, dir: &Path, new: &[(Offset, &str)]) -> Result<Vec<PathBuf>, LogFault> {
-    let mut set_aside = Vec::new();
+fn rename_to_stray(host: &LogHost, dir: &Path, new: &[(Offset, &str)]) -> Result<Vec<PathBuf>, LogFault> {
+    let mut stray_files = Vec::new();
     // The indexes go first: alone they would be taken for those of the old segment.
     let (logs, indexes): (Vec<_>, Vec<_>) = new.iter().partition(|(_, name)| name.ends_with(".log"));
     for (_, name) in indexes.into_iter().chain(logs) {
@@ -120,7 +120,7 @@ fn set_aside(host: &LogHost, dir: &Path, new: &[(Offset, &str)]) -> Result<Vec<P
         host.disk
             .rename(&path, &stray)
             .map_err(LogFault::io("rename", &path))?;
-        set_aside.push(stray);
+        stray_files.push(stray);
     }
-    Ok(set_aside)
+    Ok(stray_files)
 }

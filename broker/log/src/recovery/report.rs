@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use ids::Offset;
 
-/// What is known about a log before it is opened; [`crate::LogDir::opening`] gives it.
+/// What is known about a log before it is opened; [`crate::LogDir::open_options`] gives it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Opening {
+pub struct OpenOptions {
     /// Everything before is trusted and everything behind is checked; `None` after a clean shutdown, when nothing
     /// is (L-16, L-17).
     pub recover_from: Option<Offset>,
@@ -15,7 +15,7 @@ pub struct Opening {
     /// Watermark as last checkpointed (L-23).
     pub high_watermark: Offset,
     /// How far it was compacted, as last checkpointed (L-35).
-    pub cleaned_upto: Offset,
+    pub first_dirty_offset: Offset,
 }
 
 /// What opening a log did.
@@ -26,20 +26,20 @@ pub struct OpenReport {
     /// Segments whose indexes were built anew.
     pub rebuilt_segments: u32,
     /// Segments of which only the index of aborted transactions was.
-    pub rebuilt_aborted: u32,
+    pub rebuilt_txn_indexes: u32,
     /// What was cut off, if the tail was bad.
-    pub tail_cut: Option<TailCut>,
+    pub truncated_tail: Option<TruncatedTail>,
     /// Files with the name of a segment that no segment of this log can be, as they are called now.
-    pub set_aside: Vec<PathBuf>,
+    pub stray_files: Vec<PathBuf>,
 }
 
 /// A damaged tail that recovery removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TailCut {
+pub struct TruncatedTail {
     /// The log ends here now.
     pub log_end: Offset,
     /// Bytes removed, later segments included.
     pub removed_bytes: u64,
     /// What was wrong.
-    pub why: String,
+    pub reason: String,
 }

@@ -17,167 +17,168 @@ use ids::{Offset, ProducerId};
 
 const ENTRY_BYTES: usize = 34;
 /// Entries that a lookup reads at a time.
-const READ_AT_ONCE: u64 = 128;
+const ENTRIES_PER_READ: u64 = 128;
 
 /// One aborted transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct AbortedEntry {
+pub(crate) struct AbortedTxn {
     pub producer: ProducerId,
-    pub first: Offset,
+    pub first_offset: Offset,
     /// The marker.
-    pub last: Offset,
+    pub last_offset: Offset,
     /// The last stable offset once this transaction was decided.
     pub last_stable: Offset,
 }
 
 /// By what an index is known again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Seal {
+pub(crate) struct IndexChecksum {
     pub size_bytes: u64,
     pub crc: u32,
 }
 
 /// The index of one segment.
 #[derive(Debug)]
-pub(crate) struct AbortedIndex {
+#[doc(alias = "TransactionIndex")]
+pub(crate) struct TxnIndex {
     file: LazyFile,
-    held: Mutex<Held>,
+    state: Mutex<TxnIndexState>,
 }
 
 #[derive(Debug, Default)]
-struct Held {
+struct TxnIndexState {
     /// So much is in the file.
     written_bytes: u64,
     /// What follows.
     unwritten: Vec<u8>,
     /// Of as much as was asked for so far.
-    sealed: Seal,
+    checksum: IndexChecksum,
 }
 
-impl AbortedIndex {
-    pub(crate) fn on_disk(file: LazyFile, size_bytes: u64) -> AbortedIndex {
-        let held = Held {
+impl TxnIndex {
+    pub(crate) fn on_disk(file: LazyFile, size_bytes: u64) -> TxnIndex {
+        let state = TxnIndexState {
             written_bytes: size_bytes / ENTRY_BYTES as u64 * ENTRY_BYTES as u64,
-            ..Held::default()
+            ..TxnIndexState::default()
         };
-        AbortedIndex {
+        TxnIndex {
             file,
-            held: Mutex::new(held),
+            state: Mutex::new(state),
         }
     }
 
     /// Fails only where the disk is broken.
-    pub(crate) fn append(&self, entry: AbortedEntry) -> Result<(), LogFault> {
-        self.held().unwritten.extend(entry.to_bytes());
-        match self.write_out() {
-            Err(fault) if fault.passes() => Ok(()),
+    pub(crate) fn append(&self, entry: AbortedTxn) -> Result<(), LogFault> {
+        self.state().unwritten.extend(entry.to_bytes());
+        match self.flush() {
+            Err(fault) if fault.is_retriable() => Ok(()),
             written => written,
         }
     }
 
     /// The file has every entry.
-    pub(super) fn write_out(&self) -> Result<(), LogFault> {
-        let mut held = self.held();
-        if held.unwritten.is_empty() {
+    pub(super) fn flush(&self) -> Result<(), LogFault> {
+        let mut state = self.state();
+        if state.unwritten.is_empty() {
             return Ok(());
         }
         let file = self.file.get_or_create()?;
         // The file is not truncated first. Recovery rebuilds an index over the old file, and the next start would take an
         // emptied file for a segment without aborted transactions.
-        file.write_at(&held.unwritten, held.written_bytes)
+        file.write_at(&state.unwritten, state.written_bytes)
             .map_err(LogFault::io("write to", self.file.path()))?;
-        held.written_bytes += std::mem::take(&mut held.unwritten).len() as u64;
+        state.written_bytes += std::mem::take(&mut state.unwritten).len() as u64;
         Ok(())
     }
 
-    fn held(&self) -> MutexGuard<'_, Held> {
-        self.held.lock().expect("nobody panics while writing an index")
+    fn state(&self) -> MutexGuard<'_, TxnIndexState> {
+        self.state.lock().expect("nobody panics while writing an index")
     }
 
     /// What its file holds, or will; without keeping it open.
     pub(super) fn bytes(&self) -> Result<Vec<u8>, LogFault> {
-        let held = self.held();
-        let mut bytes = self.file.front(held.written_bytes as usize)?;
-        bytes.extend(&held.unwritten);
+        let state = self.state();
+        let mut bytes = self.file.read_prefix(state.written_bytes as usize)?;
+        bytes.extend(&state.unwritten);
         Ok(bytes)
     }
 
-    pub(crate) fn entries(&self) -> Result<Vec<AbortedEntry>, LogFault> {
+    pub(crate) fn entries(&self) -> Result<Vec<AbortedTxn>, LogFault> {
         self.entries_at(0..self.count())
     }
 
     /// Shows the entries whose marker is at or behind `from`, until `show` has had enough; true if it has.
-    pub(crate) fn each_from(
+    pub(crate) fn for_each_from(
         &self,
         from: Offset,
-        mut show: impl FnMut(AbortedEntry) -> bool,
+        mut visit: impl FnMut(AbortedTxn) -> bool,
     ) -> Result<bool, LogFault> {
         // Most readers are at the end.
-        if self.newest()?.is_none_or(|newest| newest.last < from) {
+        if self.last_entry()?.is_none_or(|newest| newest.last_offset < from) {
             return Ok(false);
         }
         let count = self.count();
         let (mut low, mut high) = (0, count);
-        while READ_AT_ONCE < high - low {
+        while ENTRIES_PER_READ < high - low {
             let middle = low.midpoint(high);
             match self
                 .entries_at(middle..middle + 1)?
                 .iter()
-                .all(|entry| entry.last < from)
+                .all(|entry| entry.last_offset < from)
             {
                 true => low = middle,
                 false => high = middle,
             }
         }
         while low < count {
-            let entries = self.entries_at(low..count.min(low + READ_AT_ONCE))?;
+            let entries = self.entries_at(low..count.min(low + ENTRIES_PER_READ))?;
             if entries
                 .into_iter()
-                .filter(|entry| from <= entry.last)
-                .any(&mut show)
+                .filter(|entry| from <= entry.last_offset)
+                .any(&mut visit)
             {
                 return Ok(true);
             }
-            low += READ_AT_ONCE;
+            low += ENTRIES_PER_READ;
         }
         Ok(false)
     }
 
     /// Of what it holds now. Only what has come since the last time is read.
-    pub(crate) fn seal(&self) -> Result<Seal, LogFault> {
-        let sealed = self.held().sealed;
+    pub(crate) fn checksum(&self) -> Result<IndexChecksum, LogFault> {
+        let previous = self.state().checksum;
         let size_bytes = self.size_bytes();
-        let crc = crc32c::crc32c_append(sealed.crc, &self.bytes_at(sealed.size_bytes..size_bytes)?);
-        let seal = Seal { size_bytes, crc };
-        self.held().sealed = seal;
-        Ok(seal)
+        let crc = crc32c::crc32c_append(previous.crc, &self.bytes_at(previous.size_bytes..size_bytes)?);
+        let checksum = IndexChecksum { size_bytes, crc };
+        self.state().checksum = checksum;
+        Ok(checksum)
     }
 
     fn count(&self) -> u64 {
         self.size_bytes() / ENTRY_BYTES as u64
     }
 
-    pub(crate) fn newest(&self) -> Result<Option<AbortedEntry>, LogFault> {
+    pub(crate) fn last_entry(&self) -> Result<Option<AbortedTxn>, LogFault> {
         let count = self.count();
         Ok(self.entries_at(count.saturating_sub(1)..count)?.pop())
     }
 
-    fn entries_at(&self, places: Range<u64>) -> Result<Vec<AbortedEntry>, LogFault> {
-        let bytes = self.bytes_at(places.start * ENTRY_BYTES as u64..places.end * ENTRY_BYTES as u64)?;
+    fn entries_at(&self, indexes: Range<u64>) -> Result<Vec<AbortedTxn>, LogFault> {
+        let bytes = self.bytes_at(indexes.start * ENTRY_BYTES as u64..indexes.end * ENTRY_BYTES as u64)?;
         Ok(bytes
             .chunks_exact(ENTRY_BYTES)
-            .filter_map(AbortedEntry::parse)
+            .filter_map(AbortedTxn::parse)
             .collect())
     }
 
     fn bytes_at(&self, range: Range<u64>) -> Result<Vec<u8>, LogFault> {
         let mut bytes = vec![0; usize::try_from(range.end - range.start).unwrap_or(0)];
         let in_file = {
-            let held = self.held();
-            let in_file = (held.written_bytes.clamp(range.start, range.end) - range.start) as usize;
+            let state = self.state();
+            let in_file = (state.written_bytes.clamp(range.start, range.end) - range.start) as usize;
             let rest = &mut bytes[in_file..];
-            let from = range.start.saturating_sub(held.written_bytes) as usize;
-            rest.copy_from_slice(&held.unwritten[from..from + rest.len()]);
+            let from = range.start.saturating_sub(state.written_bytes) as usize;
+            rest.copy_from_slice(&state.unwritten[from..from + rest.len()]);
             in_file
         };
         if 0 < in_file {
@@ -188,23 +189,23 @@ impl AbortedIndex {
     }
 
     /// An index of the same file without the transactions whose marker is at or behind `end`; the file follows with
-    /// [`AbortedIndex::cut_file`].
-    pub(crate) fn prefix(&self, end: Offset) -> Result<AbortedIndex, LogFault> {
+    /// [`TxnIndex::truncate_file`].
+    pub(crate) fn prefix(&self, end: Offset) -> Result<TxnIndex, LogFault> {
         let kept = self
             .entries()?
             .iter()
-            .take_while(|entry| entry.last < end)
+            .take_while(|entry| entry.last_offset < end)
             .count();
-        let (size_bytes, held) = ((kept * ENTRY_BYTES) as u64, self.held());
-        let written_bytes = held.written_bytes.min(size_bytes);
-        let prefix = AbortedIndex::on_disk(self.file.again(), written_bytes);
-        prefix.held().unwritten = held.unwritten[..(size_bytes - written_bytes) as usize].to_vec();
+        let (size_bytes, state) = ((kept * ENTRY_BYTES) as u64, self.state());
+        let written_bytes = state.written_bytes.min(size_bytes);
+        let prefix = TxnIndex::on_disk(self.file.duplicate(), written_bytes);
+        prefix.state().unwritten = state.unwritten[..(size_bytes - written_bytes) as usize].to_vec();
         Ok(prefix)
     }
 
     /// The file holds nothing behind its entries.
-    pub(crate) fn cut_file(&self) -> Result<(), LogFault> {
-        let size = self.held().written_bytes;
+    pub(crate) fn truncate_file(&self) -> Result<(), LogFault> {
+        let size = self.state().written_bytes;
         match self.file.get() {
             Err(LogFault::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => Ok(()),
             opened => opened?
@@ -214,25 +215,25 @@ impl AbortedIndex {
     }
 
     /// Makes durable an index that was made anew below the recovery point, where no sync of the log looks.
-    pub(crate) fn save(&self) -> Result<(), LogFault> {
-        self.write_out()?;
-        self.cut_file()?;
+    pub(crate) fn flush_and_sync(&self) -> Result<(), LogFault> {
+        self.flush()?;
+        self.truncate_file()?;
         let synced = self.handle()?.map_or(Ok(()), |file| file.sync_data());
         synced.map_err(LogFault::io("sync", self.file.path()))
     }
 
     /// Writes anew what the file holds.
-    pub(crate) fn write_again(&self) -> Result<(), LogFault> {
+    pub(crate) fn rewrite(&self) -> Result<(), LogFault> {
         let bytes = self.bytes_at(0..self.size_bytes())?;
-        let mut held = self.held();
-        (held.written_bytes, held.unwritten) = (0, bytes);
-        drop(held);
-        self.cut_file()?;
-        self.write_out()
+        let mut state = self.state();
+        (state.written_bytes, state.unwritten) = (0, bytes);
+        drop(state);
+        self.truncate_file()?;
+        self.flush()
     }
 
     pub(crate) fn handle(&self) -> Result<Option<Arc<dyn File>>, LogFault> {
-        let written_bytes = self.held().written_bytes;
+        let written_bytes = self.state().written_bytes;
         match written_bytes {
             0 => Ok(None),
             _ => self.file.get().map(Some),
@@ -244,8 +245,8 @@ impl AbortedIndex {
     }
 
     pub(crate) fn size_bytes(&self) -> u64 {
-        let held = self.held();
-        held.written_bytes + held.unwritten.len() as u64
+        let state = self.state();
+        state.written_bytes + state.unwritten.len() as u64
     }
 
     pub(crate) fn release(&self) {
@@ -253,22 +254,22 @@ impl AbortedIndex {
     }
 }
 
-impl AbortedEntry {
+impl AbortedTxn {
     fn to_bytes(self) -> [u8; ENTRY_BYTES] {
         let mut bytes = [0; ENTRY_BYTES];
         bytes[2..10].copy_from_slice(&self.producer.0.to_be_bytes());
-        bytes[10..18].copy_from_slice(&self.first.0.to_be_bytes());
-        bytes[18..26].copy_from_slice(&self.last.0.to_be_bytes());
+        bytes[10..18].copy_from_slice(&self.first_offset.0.to_be_bytes());
+        bytes[18..26].copy_from_slice(&self.last_offset.0.to_be_bytes());
         bytes[26..34].copy_from_slice(&self.last_stable.0.to_be_bytes());
         bytes
     }
 
-    fn parse(bytes: &[u8]) -> Option<AbortedEntry> {
+    fn parse(bytes: &[u8]) -> Option<AbortedTxn> {
         let number = |at: usize| bytes[at..].first_chunk().map(|eight| i64::from_be_bytes(*eight));
-        Some(AbortedEntry {
+        Some(AbortedTxn {
             producer: ProducerId(number(2)?),
-            first: Offset(number(10)?),
-            last: Offset(number(18)?),
+            first_offset: Offset(number(10)?),
+            last_offset: Offset(number(18)?),
             last_stable: Offset(number(26)?),
         })
     }
@@ -281,11 +282,11 @@ mod tests {
     use host::{Disk, SimDisk};
     use std::path::Path;
 
-    fn entry(first: i64, last: i64) -> AbortedEntry {
-        AbortedEntry {
+    fn entry(first: i64, last: i64) -> AbortedTxn {
+        AbortedTxn {
             producer: ProducerId(0x0a0b),
-            first: Offset(first),
-            last: Offset(last),
+            first_offset: Offset(first),
+            last_offset: Offset(last),
             last_stable: Offset(last + 1),
         }
     }
@@ -294,7 +295,7 @@ mod tests {
     fn an_entry_has_kafkas_bytes_and_truncation_goes_by_the_marker() {
         let disk = SimDisk::new();
         disk.create_dir_all(Path::new("/d")).unwrap();
-        let index = AbortedIndex::on_disk(LazyFile::new(Arc::new(disk.clone()), "/d/x.txnindex".into()), 0);
+        let index = TxnIndex::on_disk(LazyFile::new(Arc::new(disk.clone()), "/d/x.txnindex".into()), 0);
         assert_eq!(index.entries().unwrap(), []);
         assert!(!disk.exists(Path::new("/d/x.txnindex")).unwrap());
 
@@ -307,7 +308,7 @@ mod tests {
         ];
         assert_eq!(bytes[..34], first);
         let cut = index.prefix(Offset(12)).unwrap();
-        cut.cut_file().unwrap();
+        cut.truncate_file().unwrap();
         assert_eq!(cut.entries().unwrap(), [entry(3, 9)]);
         assert_eq!(disk.read_file(Path::new("/d/x.txnindex"), 100).unwrap().len(), 34);
     }

@@ -17,7 +17,7 @@ use crate::errors::LogFault;
 use crate::files::LazyFile;
 
 /// A fixed-size entry of an index file.
-pub(crate) trait Entry: Copy + std::fmt::Debug {
+pub(crate) trait IndexEntry: Copy + std::fmt::Debug {
     const SIZE: usize;
     fn read(bytes: &[u8]) -> Self;
     fn write(self, to: &mut Vec<u8>);
@@ -25,12 +25,13 @@ pub(crate) trait Entry: Copy + std::fmt::Debug {
 
 /// "The batch that ends at `base + relative` begins at `position`."
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "OffsetPosition")]
 pub(crate) struct OffsetEntry {
     pub relative: u32,
     pub position: u32,
 }
 
-impl Entry for OffsetEntry {
+impl IndexEntry for OffsetEntry {
     const SIZE: usize = 8;
 
     fn read(bytes: &[u8]) -> OffsetEntry {
@@ -48,12 +49,13 @@ impl Entry for OffsetEntry {
 
 /// "The largest time so far is `timestamp`, in the batch that ends at `base + relative`."
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "TimestampOffset")]
 pub(crate) struct TimeEntry {
     pub timestamp: i64,
     pub relative: u32,
 }
 
-impl Entry for TimeEntry {
+impl IndexEntry for TimeEntry {
     const SIZE: usize = 12;
 
     fn read(bytes: &[u8]) -> TimeEntry {
@@ -79,65 +81,68 @@ fn be_u32(bytes: &[u8]) -> u32 {
 
 /// One index of one segment.
 #[derive(Debug)]
-pub(crate) struct Index<E> {
+#[doc(alias = "AbstractIndex")]
+#[doc(alias = "OffsetIndex")]
+#[doc(alias = "TimeIndex")]
+pub(crate) struct SparseIndex<E> {
     file: LazyFile,
-    state: State<E>,
+    state: IndexState<E>,
     /// The file holds exactly the entries that count as written.
-    exact: bool,
+    file_is_exact: bool,
     /// The file was written since the last sync began.
     unsynced: bool,
 }
 
 #[derive(Debug)]
-enum State<E> {
+enum IndexState<E> {
     /// All entries are in the file.
     OnDisk { count: usize },
     /// All entries are in memory; the first `written` of them are in the file too.
     Loaded { entries: Vec<E>, written: usize },
 }
 
-impl<E: Entry> Index<E> {
+impl<E: IndexEntry> SparseIndex<E> {
     /// An index whose file holds `size_bytes`.
-    pub(crate) fn on_disk(file: LazyFile, size_bytes: u64) -> Index<E> {
+    pub(crate) fn on_disk(file: LazyFile, size_bytes: u64) -> SparseIndex<E> {
         let count = usize::try_from(size_bytes).unwrap_or(0) / E::SIZE;
-        Index {
+        SparseIndex {
             file,
-            state: State::OnDisk { count },
-            exact: true,
+            state: IndexState::OnDisk { count },
+            file_is_exact: true,
             unsynced: false,
         }
     }
 
     /// An index without entries, whatever its file holds.
-    pub(crate) fn empty(file: LazyFile) -> Index<E> {
-        Index {
+    pub(crate) fn empty(file: LazyFile) -> SparseIndex<E> {
+        SparseIndex {
             file,
-            state: State::Loaded {
+            state: IndexState::Loaded {
                 entries: Vec::new(),
                 written: 0,
             },
-            exact: false,
+            file_is_exact: false,
             unsynced: false,
         }
     }
 
     pub(crate) fn count(&self) -> usize {
         match &self.state {
-            State::OnDisk { count } => *count,
-            State::Loaded { entries, .. } => entries.len(),
+            IndexState::OnDisk { count } => *count,
+            IndexState::Loaded { entries, .. } => entries.len(),
         }
     }
 
-    pub(crate) fn get(&self, place: usize) -> Result<E, LogFault> {
+    pub(crate) fn get(&self, index: usize) -> Result<E, LogFault> {
         match &self.state {
-            State::Loaded { entries, .. } => Ok(entries[place]),
-            State::OnDisk { .. } => {
+            IndexState::Loaded { entries, .. } => Ok(entries[index]),
+            IndexState::OnDisk { .. } => {
                 let mut bytes = [0; 16];
                 let bytes = &mut bytes[..E::SIZE];
-                let at = (place * E::SIZE) as u64;
+                let position = (index * E::SIZE) as u64;
                 self.file
                     .get()?
-                    .read_exact_at(bytes, at)
+                    .read_exact_at(bytes, position)
                     .map_err(self.fault("read"))?;
                 Ok(E::read(bytes))
             }
@@ -152,14 +157,14 @@ impl<E: Entry> Index<E> {
     }
 
     /// How many entries, from the first, satisfy `holds`; they must be in front of all that do not.
-    pub(crate) fn partition_point(&self, holds: impl Fn(&E) -> bool) -> Result<usize, LogFault> {
-        if let State::Loaded { entries, .. } = &self.state {
-            return Ok(entries.partition_point(holds));
+    pub(crate) fn partition_point(&self, predicate: impl Fn(&E) -> bool) -> Result<usize, LogFault> {
+        if let IndexState::Loaded { entries, .. } = &self.state {
+            return Ok(entries.partition_point(predicate));
         }
         let (mut low, mut high) = (0, self.count());
         while low < high {
             let middle = low + (high - low) / 2;
-            if holds(&self.get(middle)?) {
+            if predicate(&self.get(middle)?) {
                 low = middle + 1;
             } else {
                 high = middle;
@@ -169,37 +174,38 @@ impl<E: Entry> Index<E> {
     }
 
     /// How many entries, from the first, are in memory, satisfy `holds` and grow in both of their parts.
-    pub(crate) fn growing_while(
+    pub(crate) fn monotonic_prefix_len(
         &self,
-        parts: impl Fn(&E) -> (u32, u32),
-        holds: impl Fn(&E) -> bool,
+        key: impl Fn(&E) -> (u32, u32),
+        predicate: impl Fn(&E) -> bool,
     ) -> usize {
-        let State::Loaded { entries, .. } = &self.state else {
+        let IndexState::Loaded { entries, .. } = &self.state else {
             return 0;
         };
         let mut last: Option<(u32, u32)> = None;
-        let grows = |entry: &&E| {
-            let now = parts(entry);
-            let grows =
-                last.is_none_or(|last| last.0 <= now.0 && last.1 <= now.1 && (last != now || now.1 == 0));
-            last = Some(now);
-            grows && holds(entry)
+        let is_monotonic = |entry: &&E| {
+            let current = key(entry);
+            let is_monotonic = last.is_none_or(|last| {
+                last.0 <= current.0 && last.1 <= current.1 && (last != current || current.1 == 0)
+            });
+            last = Some(current);
+            is_monotonic && predicate(entry)
         };
-        entries.iter().take_while(grows).count()
+        entries.iter().take_while(is_monotonic).count()
     }
 
-    /// The last entry that satisfies `holds`; see [`Index::partition_point`].
-    pub(crate) fn last_where(&self, holds: impl Fn(&E) -> bool) -> Result<Option<E>, LogFault> {
-        match self.partition_point(holds)? {
+    /// The last entry that satisfies `holds`; see [`SparseIndex::partition_point`].
+    pub(crate) fn last_where(&self, predicate: impl Fn(&E) -> bool) -> Result<Option<E>, LogFault> {
+        match self.partition_point(predicate)? {
             0 => Ok(None),
             count => self.get(count - 1).map(Some),
         }
     }
 
     /// The first entry that satisfies `holds`, as all behind it do.
-    pub(crate) fn first_where(&self, holds: impl Fn(&E) -> bool) -> Result<Option<E>, LogFault> {
-        let place = self.partition_point(|entry| !holds(entry))?;
-        (place < self.count()).then(|| self.get(place)).transpose()
+    pub(crate) fn first_where(&self, predicate: impl Fn(&E) -> bool) -> Result<Option<E>, LogFault> {
+        let index = self.partition_point(|entry| !predicate(entry))?;
+        (index < self.count()).then(|| self.get(index)).transpose()
     }
 
     pub(crate) fn push(&mut self, entry: E) -> Result<(), LogFault> {
@@ -210,32 +216,32 @@ impl<E: Entry> Index<E> {
     /// Drops all but the first `count` entries; the file follows when they are written out.
     pub(crate) fn truncate(&mut self, count: usize) -> Result<(), LogFault> {
         self.load()?.truncate(count);
-        if let State::Loaded { written, .. } = &mut self.state
+        if let IndexState::Loaded { written, .. } = &mut self.state
             && count < *written
         {
             *written = count;
-            self.exact = false;
+            self.file_is_exact = false;
         }
         Ok(())
     }
 
-    /// An index of the same file with only the first `count` entries; see [`Index::truncate`].
-    pub(crate) fn prefix(&mut self, count: usize) -> Result<Index<E>, LogFault> {
+    /// An index of the same file with only the first `count` entries; see [`SparseIndex::truncate`].
+    pub(crate) fn prefix(&mut self, count: usize) -> Result<SparseIndex<E>, LogFault> {
         let entries = self.load()?[..count].to_vec();
         let written = match &self.state {
-            State::Loaded { written, .. } => count.min(*written),
-            State::OnDisk { .. } => count,
+            IndexState::Loaded { written, .. } => count.min(*written),
+            IndexState::OnDisk { .. } => count,
         };
-        Ok(Index {
-            file: self.file.again(),
-            state: State::Loaded { entries, written },
-            exact: false,
+        Ok(SparseIndex {
+            file: self.file.duplicate(),
+            state: IndexState::Loaded { entries, written },
+            file_is_exact: false,
             unsynced: false,
         })
     }
 
     pub(crate) fn load(&mut self) -> Result<&mut Vec<E>, LogFault> {
-        if let State::OnDisk { count } = self.state {
+        if let IndexState::OnDisk { count } = self.state {
             let mut bytes = vec![0; count * E::SIZE];
             if 0 < count {
                 self.file
@@ -244,24 +250,24 @@ impl<E: Entry> Index<E> {
                     .map_err(self.fault("read"))?;
             }
             let entries = bytes.chunks_exact(E::SIZE).map(E::read).collect();
-            self.state = State::Loaded {
+            self.state = IndexState::Loaded {
                 entries,
                 written: count,
             };
         }
         match &mut self.state {
-            State::Loaded { entries, .. } => Ok(entries),
-            State::OnDisk { .. } => unreachable!("it was loaded above"),
+            IndexState::Loaded { entries, .. } => Ok(entries),
+            IndexState::OnDisk { .. } => unreachable!("it was loaded above"),
         }
     }
 
     /// All entries are written again when they are written out next: nobody knows whether the disk has them.
-    pub(crate) fn doubt(&mut self) -> Result<(), LogFault> {
+    pub(crate) fn mark_for_rewrite(&mut self) -> Result<(), LogFault> {
         self.load()?;
-        if let State::Loaded { written, .. } = &mut self.state {
+        if let IndexState::Loaded { written, .. } = &mut self.state {
             *written = 0;
         }
-        self.exact = false;
+        self.file_is_exact = false;
         Ok(())
     }
 
@@ -269,11 +275,11 @@ impl<E: Entry> Index<E> {
     ///
     /// What a full disk has no room for stays in memory. No part of an index is left in a file that had none of it: the next
     /// start would take it for the whole, and a segment for older than it is.
-    pub(crate) fn write_out(&mut self) -> Result<(), LogFault> {
-        let written = self.write_rest();
-        if written.as_ref().is_err_and(LogFault::passes) {
-            self.exact = false;
-            if let State::Loaded { written: 0, .. } = self.state {
+    pub(crate) fn flush(&mut self) -> Result<(), LogFault> {
+        let written = self.write_pending();
+        if written.as_ref().is_err_and(LogFault::is_retriable) {
+            self.file_is_exact = false;
+            if let IndexState::Loaded { written: 0, .. } = self.state {
                 self.file.remove()?;
                 // A sync that asked for it would make it anew.
                 self.unsynced = false;
@@ -282,25 +288,25 @@ impl<E: Entry> Index<E> {
         written
     }
 
-    fn write_rest(&mut self) -> Result<(), LogFault> {
-        let State::Loaded { entries, written } = &mut self.state else {
+    fn write_pending(&mut self) -> Result<(), LogFault> {
+        let IndexState::Loaded { entries, written } = &mut self.state else {
             return Ok(());
         };
-        if self.exact && *written == entries.len() {
+        if self.file_is_exact && *written == entries.len() {
             return Ok(());
         }
         let mut bytes = Vec::with_capacity((entries.len() - *written) * E::SIZE);
         for entry in &entries[*written..] {
             entry.write(&mut bytes);
         }
-        let at = (*written * E::SIZE) as u64;
+        let position = (*written * E::SIZE) as u64;
         let file = self.file.get_or_create()?;
         let fault = |e| LogFault::io("write to", self.file.path())(e);
-        if !self.exact {
-            file.set_len(at).map_err(fault)?;
+        if !self.file_is_exact {
+            file.set_len(position).map_err(fault)?;
         }
-        file.write_at(&bytes, at).map_err(fault)?;
-        self.exact = true;
+        file.write_at(&bytes, position).map_err(fault)?;
+        self.file_is_exact = true;
         *written = entries.len();
         self.unsynced = true;
         Ok(())
@@ -315,14 +321,14 @@ impl<E: Entry> Index<E> {
     }
 
     /// Whoever has the handle syncs it.
-    pub(crate) fn handed_over(&mut self) {
+    pub(crate) fn clear_unsynced(&mut self) {
         self.unsynced = false;
     }
 
     /// What its file holds once all is written out.
     pub(super) fn bytes(&self) -> Result<Vec<u8>, LogFault> {
-        let State::Loaded { entries, .. } = &self.state else {
-            return self.file.front(self.count() * E::SIZE);
+        let IndexState::Loaded { entries, .. } = &self.state else {
+            return self.file.read_prefix(self.count() * E::SIZE);
         };
         let mut bytes = Vec::with_capacity(entries.len() * E::SIZE);
         entries.iter().for_each(|entry| entry.write(&mut bytes));
@@ -339,25 +345,25 @@ impl<E: Entry> Index<E> {
     }
 
     /// Writes the entries to the file and syncs it.
-    pub(super) fn save(&mut self) -> Result<(), LogFault> {
-        self.write_out()?;
+    pub(super) fn flush_and_sync(&mut self) -> Result<(), LogFault> {
+        self.flush()?;
         if let Some(file) = self.unsynced()? {
             file.sync_data().map_err(self.fault("sync"))?;
         }
-        self.handed_over();
+        self.clear_unsynced();
         Ok(())
     }
 
     /// Writes the entries out and forgets them.
     pub(crate) fn unload(&mut self) -> Result<(), LogFault> {
-        self.write_out()?;
-        self.state = State::OnDisk { count: self.count() };
+        self.flush()?;
+        self.state = IndexState::OnDisk { count: self.count() };
         self.file.release();
         Ok(())
     }
 
-    fn fault(&self, doing: &'static str) -> impl FnOnce(io::Error) -> LogFault {
-        LogFault::io(doing, self.file.path())
+    fn fault(&self, operation: &'static str) -> impl FnOnce(io::Error) -> LogFault {
+        LogFault::io(operation, self.file.path())
     }
 }
 
@@ -376,7 +382,7 @@ mod tests {
     #[test]
     fn offset_entries_have_kafkas_bytes() {
         let disk = SimDisk::new();
-        let mut index = Index::empty(file(&disk, "x.index"));
+        let mut index = SparseIndex::empty(file(&disk, "x.index"));
         index
             .push(OffsetEntry {
                 relative: 9,
@@ -403,8 +409,8 @@ mod tests {
     #[test]
     fn an_index_that_finds_no_room_leaves_no_file_and_nothing_to_sync() {
         let disk = SimDisk::new();
-        let mut index = Index::empty(file(&disk, "x.index"));
-        index.write_out().unwrap();
+        let mut index = SparseIndex::empty(file(&disk, "x.index"));
+        index.flush().unwrap();
         let entry = OffsetEntry {
             relative: 9,
             position: 4_200,
@@ -412,12 +418,12 @@ mod tests {
         index.push(entry).unwrap();
         disk.set_capacity(Some(0));
 
-        assert!(matches!(index.write_out(), Err(LogFault::DiskFull { .. })));
+        assert!(matches!(index.flush(), Err(LogFault::DiskFull { .. })));
         assert!(index.unsynced().unwrap().is_none());
         assert!(!disk.exists(Path::new("/d/x.index")).unwrap());
 
         disk.set_capacity(None);
-        index.write_out().unwrap();
+        index.flush().unwrap();
         assert!(index.unsynced().unwrap().is_some());
         let bytes = disk.read_file(Path::new("/d/x.index"), 100).unwrap();
         assert_eq!(bytes, [0, 0, 0, 9, 0, 0, 0x10, 0x68]);
@@ -426,14 +432,14 @@ mod tests {
     #[test]
     fn time_entries_have_kafkas_bytes() {
         let disk = SimDisk::new();
-        let mut index = Index::empty(file(&disk, "x.timeindex"));
+        let mut index = SparseIndex::empty(file(&disk, "x.timeindex"));
         index
             .push(TimeEntry {
                 timestamp: 0x0000_018f_0102_0304,
                 relative: 7,
             })
             .unwrap();
-        index.write_out().unwrap();
+        index.flush().unwrap();
 
         let bytes = disk.read_file(Path::new("/d/x.timeindex"), 100).unwrap();
         assert_eq!(bytes, [0, 0, 1, 0x8f, 1, 2, 3, 4, 0, 0, 0, 7]);
@@ -442,7 +448,7 @@ mod tests {
     #[test]
     fn a_search_finds_the_same_in_memory_and_in_the_file() {
         let disk = SimDisk::new();
-        let mut index = Index::empty(file(&disk, "x.index"));
+        let mut index = SparseIndex::empty(file(&disk, "x.index"));
         for n in 0..100_u32 {
             index
                 .push(OffsetEntry {
@@ -451,7 +457,7 @@ mod tests {
                 })
                 .unwrap();
         }
-        let find = |index: &Index<OffsetEntry>, upto| index.last_where(|e| e.relative <= upto).unwrap();
+        let find = |index: &SparseIndex<OffsetEntry>, upto| index.last_where(|e| e.relative <= upto).unwrap();
         let in_memory: Vec<_> = (0..1_010).map(|upto| find(&index, upto)).collect();
         index.unload().unwrap();
         let in_file: Vec<_> = (0..1_010).map(|upto| find(&index, upto)).collect();
@@ -476,7 +482,7 @@ mod tests {
     #[test]
     fn a_truncated_index_forgets_its_tail_in_the_file_too() {
         let disk = SimDisk::new();
-        let mut index = Index::empty(file(&disk, "x.index"));
+        let mut index = SparseIndex::empty(file(&disk, "x.index"));
         for n in 1..=5 {
             index
                 .push(OffsetEntry {

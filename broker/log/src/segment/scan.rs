@@ -16,9 +16,9 @@ use ids::Offset;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReadAhead {
     /// A few small batches: for looking something up.
-    Little,
+    Small,
     /// Many: for reading everything.
-    Much,
+    Large,
     /// As is configured.
     Bytes(u32),
 }
@@ -27,8 +27,8 @@ impl ReadAhead {
     fn size_bytes(self) -> u64 {
         match self {
             // Twice the default distance of index entries.
-            ReadAhead::Little => 8 * 1024,
-            ReadAhead::Much => 256 * 1024,
+            ReadAhead::Small => 8 * 1024,
+            ReadAhead::Large => 256 * 1024,
             ReadAhead::Bytes(size_bytes) => size_bytes.into(),
         }
     }
@@ -36,69 +36,84 @@ impl ReadAhead {
 
 /// Why a scan stopped before the end.
 #[derive(Debug)]
-pub(crate) enum ScanStop {
+pub(crate) enum ScanError {
     /// The bytes at this position are no batch.
-    Bad {
+    Corrupt {
         path: PathBuf,
         position: u64,
-        what: String,
+        reason: String,
     },
     /// The disk failed.
     Fault(LogFault),
 }
 
-impl ScanStop {
+impl ScanError {
     /// The same as a fault, for callers that did not expect damage.
     pub(crate) fn into_fault(self) -> LogFault {
         match self {
-            ScanStop::Fault(fault) => fault,
-            ScanStop::Bad { path, position, what } => LogFault::Damaged { path, position, what },
+            ScanError::Fault(fault) => fault,
+            ScanError::Corrupt {
+                path,
+                position,
+                reason,
+            } => LogFault::Corrupt {
+                path,
+                position,
+                reason,
+            },
         }
     }
 }
 
 /// A batch's header and where the batch begins.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Located {
+pub(crate) struct LocatedHeader {
     pub position: u64,
     pub header: BatchHeader,
 }
 
 /// The batches of a file between two positions.
-pub(crate) struct Scanner {
+#[doc(alias = "FileLogInputStream")]
+pub(crate) struct BatchScanner {
     file: Arc<dyn File>,
     path: PathBuf,
-    at: u64,
+    position: u64,
     end: u64,
-    ahead: ReadAhead,
+    read_ahead: ReadAhead,
     buffer: Bytes,
-    buffer_at: u64,
+    buffer_position: u64,
 }
 
-impl Scanner {
+impl BatchScanner {
     /// The batches from the one that begins at `at` to the end of the file at `end`.
-    pub(crate) fn new(file: Arc<dyn File>, path: PathBuf, at: u64, end: u64, ahead: ReadAhead) -> Scanner {
-        Scanner {
+    pub(crate) fn new(
+        file: Arc<dyn File>,
+        path: PathBuf,
+        position: u64,
+        end: u64,
+        read_ahead: ReadAhead,
+    ) -> BatchScanner {
+        BatchScanner {
             file,
             path,
-            at,
+            position,
             end,
-            ahead,
+            read_ahead,
             buffer: Bytes::new(),
-            buffer_at: at,
+            buffer_position: position,
         }
     }
 
     /// Where the next batch begins.
     pub(crate) fn position(&self) -> u64 {
-        self.at
+        self.position
     }
 
     /// The next batch's header; the batch is known to lie wholly in the file.
-    pub(crate) fn next_header(&mut self) -> Result<Option<Located>, ScanStop> {
+    pub(crate) fn next_header(&mut self) -> Result<Option<LocatedHeader>, ScanError> {
         let found = self.peek()?;
         if let Some(found) = &found {
-            self.at += found.header.size() as u64;
+            self.position += found.header.size() as u64;
         }
         Ok(found)
     }
@@ -111,20 +126,20 @@ impl Scanner {
                 Ok(None) => return Ok(Some(end)),
                 Ok(Some(found)) if found.header.base_offset < end.0 => return Ok(None),
                 Ok(Some(found)) => end = Offset(found.header.last_offset()).next(),
-                Err(ScanStop::Bad { .. }) => return Ok(None),
-                Err(ScanStop::Fault(fault)) => return Err(fault),
+                Err(ScanError::Corrupt { .. }) => return Ok(None),
+                Err(ScanError::Fault(fault)) => return Err(fault),
             }
         }
     }
 
     /// The next batch with all its bytes. The checksum is not looked at.
-    pub(crate) fn next_batch(&mut self) -> Result<Option<(u64, Batch)>, ScanStop> {
+    pub(crate) fn next_batch(&mut self) -> Result<Option<(u64, Batch)>, ScanError> {
         let Some(found) = self.peek()? else {
             return Ok(None);
         };
         let size = found.header.size();
         let bytes = self.bytes(found.position, size)?;
-        self.at += size as u64;
+        self.position += size as u64;
         Ok(Some((
             found.position,
             Batch {
@@ -134,46 +149,50 @@ impl Scanner {
         )))
     }
 
-    fn peek(&mut self) -> Result<Option<Located>, ScanStop> {
-        let (position, left) = (self.at, self.end.saturating_sub(self.at));
-        if left == 0 {
+    fn peek(&mut self) -> Result<Option<LocatedHeader>, ScanError> {
+        let (position, remaining) = (self.position, self.end.saturating_sub(self.position));
+        if remaining == 0 {
             return Ok(None);
         }
-        if left < HEADER_SIZE as u64 {
-            return Err(self.bad(format!("{left} bytes are less than a batch's header")));
+        if remaining < HEADER_SIZE as u64 {
+            return Err(self.corrupt(format!("{remaining} bytes are less than a batch's header")));
         }
         let header = BatchHeader::parse(&self.bytes(position, HEADER_SIZE)?)
-            .map_err(|e: BatchError| self.bad(e.to_string()))?;
-        if left < header.size() as u64 {
-            return Err(self.bad(format!(
-                "a batch of {} bytes where {left} are left",
+            .map_err(|e: BatchError| self.corrupt(e.to_string()))?;
+        if remaining < header.size() as u64 {
+            return Err(self.corrupt(format!(
+                "a batch of {} bytes where {remaining} are left",
                 header.size()
             )));
         }
-        Ok(Some(Located { position, header }))
+        Ok(Some(LocatedHeader { position, header }))
     }
 
-    fn bad(&self, what: String) -> ScanStop {
-        ScanStop::Bad {
+    fn corrupt(&self, reason: String) -> ScanError {
+        ScanError::Corrupt {
             path: self.path.clone(),
-            position: self.at,
-            what,
+            position: self.position,
+            reason,
         }
     }
 
     /// `size` bytes at `at`, which the caller knows to be in the file.
-    fn bytes(&mut self, at: u64, size: usize) -> Result<Bytes, ScanStop> {
-        let buffered_to = self.buffer_at + self.buffer.len() as u64;
-        if at < self.buffer_at || buffered_to < at + size as u64 {
-            let wanted = self.ahead.size_bytes().max(size as u64).min(self.end - at);
-            let mut bytes = vec![0; usize::try_from(wanted).unwrap_or(size)];
+    fn bytes(&mut self, position: u64, size: usize) -> Result<Bytes, ScanError> {
+        let buffered_to = self.buffer_position + self.buffer.len() as u64;
+        if position < self.buffer_position || buffered_to < position + size as u64 {
+            let cancel_token = self
+                .read_ahead
+                .size_bytes()
+                .max(size as u64)
+                .min(self.end - position);
+            let mut bytes = vec![0; usize::try_from(cancel_token).unwrap_or(size)];
             self.file
-                .read_exact_at(&mut bytes, at)
-                .map_err(|e| ScanStop::Fault(LogFault::io("read", &self.path)(e)))?;
+                .read_exact_at(&mut bytes, position)
+                .map_err(|e| ScanError::Fault(LogFault::io("read", &self.path)(e)))?;
             self.buffer = Bytes::from(bytes);
-            self.buffer_at = at;
+            self.buffer_position = position;
         }
-        let start = (at - self.buffer_at) as usize;
+        let start = (position - self.buffer_position) as usize;
         Ok(self.buffer.slice(start..start + size))
     }
 }

@@ -15,47 +15,47 @@ use std::sync::Arc;
 use host::Disk;
 
 use super::Segment;
-use super::aborted::Seal;
+use super::aborted::IndexChecksum;
 use crate::errors::LogFault;
-use crate::files::{LogHost, read_text, remove_if_there, write_whole};
+use crate::files::{LogHost, read_text, remove_if_exists, replace_unsynced};
 use ids::Offset;
 
 /// The name of the file.
-pub(crate) const SEALS: &str = "txnindex-checkpoint";
+pub(crate) const TXN_INDEX_CHECKPOINT: &str = "txnindex-checkpoint";
 
 /// What the file says, by base offset.
-pub(crate) type Seals = BTreeMap<Offset, Seal>;
+pub(crate) type TxnIndexChecksums = BTreeMap<Offset, IndexChecksum>;
 
-pub(crate) fn read(host: &LogHost, dir: &Path) -> Result<Seals, LogFault> {
-    let text = read_text(host, &dir.join(SEALS))?.unwrap_or_default();
+pub(crate) fn read(host: &LogHost, dir: &Path) -> Result<TxnIndexChecksums, LogFault> {
+    let text = read_text(host, &dir.join(TXN_INDEX_CHECKPOINT))?.unwrap_or_default();
     Ok(text.lines().filter_map(parse).collect())
 }
 
-fn parse(line: &str) -> Option<(Offset, Seal)> {
-    let mut words = line.split(' ');
-    let base = Offset(words.next()?.parse().ok()?);
-    let (size_bytes, crc) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
-    Some((base, Seal { size_bytes, crc }))
+fn parse(line: &str) -> Option<(Offset, IndexChecksum)> {
+    let mut fields = line.split(' ');
+    let base = Offset(fields.next()?.parse().ok()?);
+    let (size_bytes, crc) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+    Some((base, IndexChecksum { size_bytes, crc }))
 }
 
 /// What is to be said of these segments.
-pub(crate) fn of(segments: &[Arc<Segment>]) -> Result<Seals, LogFault> {
+pub(crate) fn compute(segments: &[Arc<Segment>]) -> Result<TxnIndexChecksums, LogFault> {
     let indexed = segments
         .iter()
-        .filter(|segment| segment.aborted.size_bytes() != 0);
+        .filter(|segment| segment.txn_index.size_bytes() != 0);
     indexed
-        .map(|segment| Ok((segment.base, segment.aborted.seal()?)))
+        .map(|segment| Ok((segment.base, segment.txn_index.checksum()?)))
         .collect()
 }
 
-pub(crate) fn write(disk: &dyn Disk, dir: &Path, seals: &Seals) -> Result<(), LogFault> {
-    if seals.is_empty() {
-        return remove_if_there(disk, &dir.join(SEALS));
+pub(crate) fn write(disk: &dyn Disk, dir: &Path, checksums: &TxnIndexChecksums) -> Result<(), LogFault> {
+    if checksums.is_empty() {
+        return remove_if_exists(disk, &dir.join(TXN_INDEX_CHECKPOINT));
     }
     let mut text = String::new();
-    for (base, Seal { size_bytes, crc }) in seals {
+    for (base, IndexChecksum { size_bytes, crc }) in checksums {
         // Writing to a string cannot fail.
         let _ = writeln!(text, "{base} {size_bytes} {crc}");
     }
-    write_whole(disk, &dir.join(SEALS), text.as_bytes())
+    replace_unsynced(disk, &dir.join(TXN_INDEX_CHECKPOINT), text.as_bytes())
 }

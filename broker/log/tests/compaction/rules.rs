@@ -2,49 +2,55 @@
 
 use ids::{LeaderEpoch, Offset};
 use partition_log::{
-    AppendOutcome, CleaningStop, CleanupPolicy, Due, LogConfig, Opening, Progress, TimestampKind, Tombstones,
+    AppendOutcome, CleaningError, CleaningProgress, CleaningReason, CleanupPolicy, LogConfig, OpenOptions,
+    TimestampKind, TombstonePolicy,
 };
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
 
-use crate::support::{self, NOW, append, batches, by_leader, files, fresh, parsed, read_all, reopen, values};
+use crate::support::{
+    self, NOW, append, batches, build_parsed, files, leader_params, new_log, read_all, reopen, values,
+};
 use crate::table::*;
 
-fn with(change: impl FnOnce(&mut LogConfig)) -> LogConfig {
-    let mut config = compacted();
+fn config_with(change: impl FnOnce(&mut LogConfig)) -> LogConfig {
+    let mut config = compacted_config();
     change(&mut config);
     config
 }
 
 #[test]
 fn the_newest_record_of_each_key_stays_where_it_was_and_the_active_segment_is_left_alone() {
-    let (_, mut log) = table();
+    let (_, mut log) = compacted_log();
     append(
         &mut log,
-        &plain(&[("a", Some("1")), ("b", Some("2")), ("a", Some("3"))]),
+        &plain_batch(&[("a", Some("1")), ("b", Some("2")), ("a", Some("3"))]),
     );
-    append(&mut log, &plain(&[("c", Some("4")), ("b", Some("5"))]));
-    seal(&mut log);
-    append(&mut log, &plain(&[("a", Some("6")), ("a", Some("7"))]));
+    append(&mut log, &plain_batch(&[("c", Some("4")), ("b", Some("5"))]));
+    roll_and_sync(&mut log);
+    append(&mut log, &plain_batch(&[("a", Some("6")), ("a", Some("7"))]));
 
     clean(&mut log, NOW).unwrap();
 
-    assert_eq!(shown(&log), "2:a=3 3:c=4 4:b=5 5:a=6 6:a=7");
-    assert_eq!(outline(&log), [(0, 2, 1), (3, 4, 2), (5, 6, 2)]);
-    assert_eq!((log.log_start(), log.cleaned_upto()), (Offset(0), Offset(5)));
+    assert_eq!(render(&log), "2:a=3 3:c=4 4:b=5 5:a=6 6:a=7");
+    assert_eq!(batch_summaries(&log), [(0, 2, 1), (3, 4, 2), (5, 6, 2)]);
+    assert_eq!(
+        (log.log_start(), log.first_dirty_offset()),
+        (Offset(0), Offset(5))
+    );
 }
 
 /// BC-100.
 #[test]
 fn a_reader_of_an_offset_that_is_gone_gets_the_next_record_with_its_own_parts() {
     for codec in Codec::ALL {
-        let (_, mut log) = table();
+        let (_, mut log) = compacted_log();
         let numbers: Vec<String> = (0..10).map(|n| n.to_string()).collect();
         let pairs: Vec<Pair<'_>> = numbers.iter().map(|n| ("k", Some(n.as_str()))).collect();
-        append(&mut log, &filled(BatchBuilder::new(codec), &pairs[..6]));
-        append(&mut log, &filled(BatchBuilder::new(codec), &pairs[6..]));
-        let ninth = committed(&log).pop().unwrap();
-        seal(&mut log);
+        append(&mut log, &build_batch(BatchBuilder::new(codec), &pairs[..6]));
+        append(&mut log, &build_batch(BatchBuilder::new(codec), &pairs[6..]));
+        let ninth = read_committed(&log).pop().unwrap();
+        roll_and_sync(&mut log);
 
         clean(&mut log, NOW).unwrap();
 
@@ -55,7 +61,7 @@ fn a_reader_of_an_offset_that_is_gone_gets_the_next_record_with_its_own_parts() 
                 std::slice::from_ref(&ninth)
             );
             assert_eq!(read[0].header.attributes.codec(), Some(codec));
-            assert_eq!(read[0].header.max_timestamp, ninth.time);
+            assert_eq!(read[0].header.max_timestamp, ninth.timestamp);
         }
         assert_eq!(batches(&log.view(), Offset(10)), []);
     }
@@ -65,15 +71,15 @@ fn a_reader_of_an_offset_that_is_gone_gets_the_next_record_with_its_own_parts() 
 #[test]
 fn a_tombstone_gets_its_horizon_first_and_goes_then_though_nothing_is_written() {
     for timestamp_kind in [TimestampKind::CreateTime, TimestampKind::LogAppendTime] {
-        let (_, mut log) = fresh(with(|config| config.timestamp_kind = timestamp_kind));
-        append(&mut log, &plain(&[("k", Some("v")), ("other", Some("1"))]));
-        append(&mut log, &plain(&[("more", Some("2")), ("k", None)]));
-        let written = committed(&log);
-        seal(&mut log);
+        let (_, mut log) = new_log(config_with(|config| config.timestamp_type = timestamp_kind));
+        append(&mut log, &plain_batch(&[("k", Some("v")), ("other", Some("1"))]));
+        append(&mut log, &plain_batch(&[("more", Some("2")), ("k", None)]));
+        let written = read_committed(&log);
+        roll_and_sync(&mut log);
 
         clean(&mut log, after(100)).unwrap();
 
-        assert_eq!(committed(&log), written[1..], "with the times that they had");
+        assert_eq!(read_committed(&log), written[1..], "with the times that they had");
         let header = all_batches(&log)[1].header;
         assert!(header.attributes.has_delete_horizon());
         assert_eq!(header.base_timestamp, after(100 + RETENTION_MS).0);
@@ -81,7 +87,7 @@ fn a_tombstone_gets_its_horizon_first_and_goes_then_though_nothing_is_written() 
 
         clean(&mut log, after(100 + RETENTION_MS)).unwrap();
 
-        assert_eq!(committed(&log), written[1..3]);
+        assert_eq!(read_committed(&log), written[1..3]);
         assert_eq!(log.log_end(), Offset(4));
         assert_eq!(clean(&mut log, after(100 * RETENTION_MS)), None);
     }
@@ -89,83 +95,86 @@ fn a_tombstone_gets_its_horizon_first_and_goes_then_though_nothing_is_written() 
 
 #[test]
 fn a_tombstone_goes_after_a_restart_too_and_waits_for_replicas_that_are_away() {
-    let (disk, mut log) = table();
-    append(&mut log, &plain(&[("k", Some("v")), ("k", None)]));
-    seal(&mut log);
+    let (disk, mut log) = compacted_log();
+    append(&mut log, &plain_batch(&[("k", Some("v")), ("k", None)]));
+    roll_and_sync(&mut log);
     clean(&mut log, NOW).unwrap();
-    let opening = Opening {
-        cleaned_upto: log.cleaned_upto(),
+    let options = OpenOptions {
+        first_dirty_offset: log.first_dirty_offset(),
         high_watermark: log.log_end(),
-        ..support::clean()
+        ..support::clean_options()
     };
     drop(log);
-    let (mut log, _) = reopen(&disk, compacted(), opening);
+    let (mut log, _) = reopen(&disk, compacted_config(), options);
     assert_eq!(clean(&mut log, NOW), None);
-    append(&mut log, &plain(&[("other", Some("1"))]));
-    seal(&mut log);
+    append(&mut log, &plain_batch(&[("other", Some("1"))]));
+    roll_and_sync(&mut log);
 
-    let waiting = log.begin_cleaning(after(RETENTION_MS), Tombstones::Wait, limits(1 << 20));
-    finish(&mut log, waiting.unwrap().unwrap()).unwrap();
-    assert_eq!(shown(&log), "1:k 2:other=1");
+    let waiting = log.start_cleaning(after(RETENTION_MS), TombstonePolicy::Retain, limits(1 << 20));
+    finish_cleaning(&mut log, waiting.unwrap().unwrap()).unwrap();
+    assert_eq!(render(&log), "1:k 2:other=1");
     assert_eq!(
-        log.dirt(after(RETENTION_MS), Tombstones::Wait)
+        log.cleanable_range(after(RETENTION_MS), TombstonePolicy::Retain)
             .unwrap()
             .unwrap()
-            .due,
+            .reason,
         None
     );
 
     clean(&mut log, after(RETENTION_MS)).unwrap();
-    assert_eq!(shown(&log), "2:other=1");
+    assert_eq!(render(&log), "2:other=1");
 }
 
 #[test]
 fn a_producer_goes_on_from_a_batch_that_has_no_records_any_more_also_at_a_new_replica() {
-    let (_, mut log) = table();
-    append(&mut log, &filled(of_producer(7, 0), &[("a", Some("1"))]));
-    let last = filled(of_producer(7, 1), &[("a", Some("2")), ("a", Some("3"))]);
+    let (_, mut log) = compacted_log();
+    append(
+        &mut log,
+        &build_batch(producer_builder(7, 0), &[("a", Some("1"))]),
+    );
+    let last = build_batch(producer_builder(7, 1), &[("a", Some("2")), ("a", Some("3"))]);
     append(&mut log, &last);
-    append(&mut log, &plain(&[("a", Some("4"))]));
-    seal(&mut log);
+    append(&mut log, &plain_batch(&[("a", Some("4"))]));
+    roll_and_sync(&mut log);
 
     clean(&mut log, NOW).unwrap();
 
-    assert_eq!(outline(&log), [(0, 0, 0), (1, 2, 0), (3, 3, 1)]);
-    let (_, mut follower) = table();
+    assert_eq!(batch_summaries(&log), [(0, 0, 0), (1, 2, 0), (3, 3, 1)]);
+    let (_, mut follower) = compacted_log();
     (follower.append_as_follower(&read_all(&log.view(), Offset(0)), LeaderEpoch(0), NOW)).unwrap();
     let again = append(&mut follower, &last);
     assert_eq!(
-        (again.outcome, again.first),
+        (again.outcome, again.first_offset),
         (AppendOutcome::Duplicate, Offset(1))
     );
-    let gap = filled(of_producer(7, 4), &[("a", Some("5"))]);
-    assert!(follower.append_as_leader(None, &gap, by_leader(0)).is_err());
+    let gap = build_batch(producer_builder(7, 4), &[("a", Some("5"))]);
+    assert!(follower.append_as_leader(None, &gap, leader_params(0)).is_err());
 }
 
 /// Only the last one stayed. A producer that had five unanswered was told of a gap by a replica that had copied the cleaned log.
 #[test]
 fn a_new_replica_knows_every_batch_again_that_a_producer_may_repeat() {
-    let (_, mut log) = table();
+    let (_, mut log) = compacted_log();
     let sent: Vec<_> = (0..8)
-        .map(|n| filled(of_producer(7, n), &[("a", Some("1"))]))
+        .map(|n| build_batch(producer_builder(7, n), &[("a", Some("1"))]))
         .collect();
     for batch in &sent {
         append(&mut log, batch);
     }
-    seal(&mut log);
+    roll_and_sync(&mut log);
 
     clean(&mut log, NOW).unwrap();
 
     assert_eq!(
-        outline(&log),
+        batch_summaries(&log),
         [(3, 3, 0), (4, 4, 0), (5, 5, 0), (6, 6, 0), (7, 7, 1)]
     );
-    let (_, mut follower) = table();
+    let (_, mut follower) = compacted_log();
     (follower.append_as_follower(&read_all(&log.view(), Offset(0)), LeaderEpoch(0), NOW)).unwrap();
     for (offset, batch) in (3..).zip(&sent[3..]) {
         let again = append(&mut follower, batch);
         assert_eq!(
-            (again.outcome, again.first),
+            (again.outcome, again.first_offset),
             (AppendOutcome::Duplicate, Offset(offset))
         );
     }
@@ -173,37 +182,40 @@ fn a_new_replica_knows_every_batch_again_that_a_producer_may_repeat() {
 
 #[test]
 fn the_last_committed_batch_of_a_producer_stays_while_a_later_one_may_be_cut_off() {
-    let (_, mut log) = table();
-    append(&mut log, &filled(of_producer(7, 0), &[("a", Some("1"))]));
-    append(&mut log, &plain(&[("a", Some("2"))]));
-    seal(&mut log);
+    let (_, mut log) = compacted_log();
+    append(
+        &mut log,
+        &build_batch(producer_builder(7, 0), &[("a", Some("1"))]),
+    );
+    append(&mut log, &plain_batch(&[("a", Some("2"))]));
+    roll_and_sync(&mut log);
     (log.append_as_leader(
         None,
-        &filled(of_producer(7, 1), &[("b", Some("3"))]),
-        by_leader(0),
+        &build_batch(producer_builder(7, 1), &[("b", Some("3"))]),
+        leader_params(0),
     ))
     .unwrap();
 
     clean(&mut log, NOW).unwrap();
 
-    assert_eq!(outline(&log), [(0, 0, 0), (1, 1, 1), (2, 2, 1)]);
+    assert_eq!(batch_summaries(&log), [(0, 0, 0), (1, 1, 1), (2, 2, 1)]);
 }
 
 /// BC-059.
 #[test]
 fn records_without_a_key_from_before_the_policy_go() {
-    let (_, mut log) = fresh(with(|config| config.cleanup = CleanupPolicy::Delete));
+    let (_, mut log) = new_log(config_with(|config| config.cleanup = CleanupPolicy::Delete));
     append(&mut log, &values(3));
-    append(&mut log, &plain(&[("a", Some("1"))]));
+    append(&mut log, &plain_batch(&[("a", Some("1"))]));
     append(&mut log, &values(2));
-    seal(&mut log);
+    roll_and_sync(&mut log);
     assert_eq!(clean(&mut log, NOW), None);
-    log.configure(compacted());
+    log.update_config(compacted_config());
 
     clean(&mut log, NOW).unwrap();
 
     assert_eq!(
-        outline(&log),
+        batch_summaries(&log),
         [(3, 3, 1), (4, 5, 0)],
         "readers still get to the end"
     );
@@ -211,47 +223,63 @@ fn records_without_a_key_from_before_the_policy_go() {
 
 #[test]
 fn a_client_that_numbers_its_records_wrongly_outranks_no_later_one() {
-    let (_, mut log) = table();
+    let (_, mut log) = compacted_log();
     let mut builder = BatchBuilder::new(Codec::None);
     builder.append_at(1_000, NOW.0, Some(b"a"), Some(b"old"), &[]);
     builder.append_at(1, NOW.0, Some(b"b"), Some(b"1"), &[]);
-    append(&mut log, &parsed(builder));
-    append(&mut log, &plain(&[("a", Some("new"))]));
-    seal(&mut log);
+    append(&mut log, &build_parsed(builder));
+    append(&mut log, &plain_batch(&[("a", Some("new"))]));
+    roll_and_sync(&mut log);
 
     clean(&mut log, NOW).unwrap();
 
-    assert_eq!(state(&committed(&log))["a"].value.as_deref(), Some("new"));
+    assert_eq!(
+        latest_by_key(&read_committed(&log))["a"].value.as_deref(),
+        Some("new")
+    );
 }
 
 #[test]
 fn a_log_is_due_when_more_than_the_ratio_of_it_is_dirty() {
-    let (_, mut log) = fresh(with(|config| config.compaction.dirty_ppm_min = 500_000));
+    let (_, mut log) = new_log(config_with(|config| config.compaction.min_dirty_ppm = 500_000));
     let mut due = Vec::new();
     for key in ["a", "b", "c", "d"] {
-        append(&mut log, &plain(&[(key, Some("1"))]));
-        seal(&mut log);
-        due.push(log.dirt(NOW, Tombstones::Expire).unwrap().unwrap().due);
+        append(&mut log, &plain_batch(&[(key, Some("1"))]));
+        roll_and_sync(&mut log);
+        due.push(
+            log.cleanable_range(NOW, TombstonePolicy::Expire)
+                .unwrap()
+                .unwrap()
+                .reason,
+        );
         clean(&mut log, NOW);
     }
-    assert_eq!(due, [Some(Due::Ratio), None, Some(Due::Ratio), None]);
+    assert_eq!(
+        due,
+        [
+            Some(CleaningReason::DirtyRatio),
+            None,
+            Some(CleaningReason::DirtyRatio),
+            None
+        ]
+    );
 }
 
 #[test]
 fn nothing_is_cleaned_that_is_young_or_not_committed_or_not_durable() {
-    let twice = plain(&[("a", Some("1")), ("a", Some("2"))]);
-    let (_, mut log) = fresh(with(|config| config.compaction.lag_min_ms = 1_000));
+    let twice = plain_batch(&[("a", Some("1")), ("a", Some("2"))]);
+    let (_, mut log) = new_log(config_with(|config| config.compaction.min_lag_ms = 1_000));
     append(&mut log, &twice);
-    seal(&mut log);
+    roll_and_sync(&mut log);
     assert_eq!(clean(&mut log, after(999)), None);
     assert!(clean(&mut log, after(1_000)).is_some());
 
-    let (_, mut log) = table();
-    log.append_as_leader(None, &twice, by_leader(0)).unwrap();
-    seal(&mut log);
+    let (_, mut log) = compacted_log();
+    log.append_as_leader(None, &twice, leader_params(0)).unwrap();
+    roll_and_sync(&mut log);
     assert_eq!(clean(&mut log, NOW), None);
 
-    let (_, mut log) = fresh(with(|config| config.segment_bytes = 150));
+    let (_, mut log) = new_log(config_with(|config| config.segment_bytes = 150));
     append(&mut log, &twice);
     append(&mut log, &twice);
     assert_eq!(clean(&mut log, NOW), None);
@@ -261,16 +289,16 @@ fn nothing_is_cleaned_that_is_young_or_not_committed_or_not_durable() {
 
 #[test]
 fn a_record_waits_no_longer_than_the_largest_lag_also_in_a_log_that_is_idle() {
-    let (_, mut log) = fresh(with(|config| {
-        config.compaction.dirty_ppm_min = 1_000_000;
-        config.compaction.lag_max_ms = Some(5_000);
+    let (_, mut log) = new_log(config_with(|config| {
+        config.compaction.min_dirty_ppm = 1_000_000;
+        config.compaction.max_lag_ms = Some(5_000);
     }));
-    append(&mut log, &plain(&[("a", Some("secret")), ("a", None)]));
+    append(&mut log, &plain_batch(&[("a", Some("secret")), ("a", None)]));
     let mut look = |now| {
         log.prepare_cleaning(now).unwrap();
         support::sync(&mut log);
         clean(&mut log, now);
-        shown(&log)
+        render(&log)
     };
     assert_eq!(look(after(5_000)), "0:a=secret 1:a");
     assert_eq!(look(after(5_001)), "1:a");
@@ -279,105 +307,107 @@ fn a_record_waits_no_longer_than_the_largest_lag_also_in_a_log_that_is_idle() {
 /// BC-098.
 #[test]
 fn a_log_that_starts_within_its_active_segment_has_nothing_to_clean() {
-    let (_, mut log) = fresh(with(|config| config.cleanup = CleanupPolicy::CompactAndDelete));
-    append(&mut log, &plain(&[("a", Some("1")), ("a", Some("2"))]));
-    seal(&mut log);
-    append(&mut log, &plain(&[("a", Some("3")), ("a", Some("4"))]));
+    let (_, mut log) = new_log(config_with(|config| {
+        config.cleanup = CleanupPolicy::CompactAndDelete
+    }));
+    append(&mut log, &plain_batch(&[("a", Some("1")), ("a", Some("2"))]));
+    roll_and_sync(&mut log);
+    append(&mut log, &plain_batch(&[("a", Some("3")), ("a", Some("4"))]));
     for start in [3, 4] {
-        log.raise_log_start(Offset(start)).unwrap();
+        log.increment_log_start(Offset(start)).unwrap();
         assert_eq!(clean(&mut log, NOW), None);
     }
-    append(&mut log, &plain(&[("a", Some("5")), ("a", Some("6"))]));
-    seal(&mut log);
+    append(&mut log, &plain_batch(&[("a", Some("5")), ("a", Some("6"))]));
+    roll_and_sync(&mut log);
 
     clean(&mut log, NOW).unwrap();
 
-    assert_eq!(shown(&log), "5:a=6");
+    assert_eq!(render(&log), "5:a=6");
 }
 
 /// BC-101.
 #[test]
 fn a_cleaning_ends_with_its_policy_and_with_a_cut_and_leaves_nothing() {
     let changes: [fn(&mut partition_log::Log); 3] = [
-        |log| log.configure(with(|config| config.cleanup = CleanupPolicy::Delete)),
-        |log| log.configure(with(|config| config.cleanup = CleanupPolicy::None)),
+        |log| log.update_config(config_with(|config| config.cleanup = CleanupPolicy::Delete)),
+        |log| log.update_config(config_with(|config| config.cleanup = CleanupPolicy::None)),
         |log| _ = log.truncate_to(Offset(1)).unwrap(),
     ];
     for change in changes {
-        let (disk, mut log) = table();
-        append(&mut log, &plain(&[("a", Some("1"))]));
-        append(&mut log, &plain(&[("a", Some("2"))]));
-        seal(&mut log);
-        let mut cleaning = begin(&mut log, NOW).unwrap();
-        let Ok(Progress::Replace(mut replacement)) = advance(&mut cleaning) else {
+        let (disk, mut log) = compacted_log();
+        append(&mut log, &plain_batch(&[("a", Some("1"))]));
+        append(&mut log, &plain_batch(&[("a", Some("2"))]));
+        roll_and_sync(&mut log);
+        let mut cleaning = start_cleaning(&mut log, NOW).unwrap();
+        let Ok(CleaningProgress::Replace(mut replacement)) = advance(&mut cleaning) else {
             panic!("there is something to replace")
         };
 
         change(&mut log);
 
         assert!(matches!(
-            log.replace(&mut replacement),
-            Err(CleaningStop::CalledOff)
+            log.replace_segments(&mut replacement),
+            Err(CleaningError::Cancelled)
         ));
-        assert!(matches!(advance(&mut cleaning), Err(CleaningStop::CalledOff)));
+        assert!(matches!(advance(&mut cleaning), Err(CleaningError::Cancelled)));
         drop(replacement);
-        assert!(shown(&log).starts_with("0:a=1"));
+        assert!(render(&log).starts_with("0:a=1"));
         assert_eq!(files(&disk, ".cleaned"), [""; 0]);
     }
 }
 
 #[test]
 fn a_checkpoint_behind_the_end_of_a_log_says_nothing() {
-    let (disk, mut log) = table();
-    append(&mut log, &plain(&[("a", Some("1")), ("a", Some("2"))]));
-    seal(&mut log);
+    let (disk, mut log) = compacted_log();
+    append(&mut log, &plain_batch(&[("a", Some("1")), ("a", Some("2"))]));
+    roll_and_sync(&mut log);
     drop(log);
-    let opening = Opening {
-        cleaned_upto: Offset(3),
+    let options = OpenOptions {
+        first_dirty_offset: Offset(3),
         high_watermark: Offset(2),
-        ..support::clean()
+        ..support::clean_options()
     };
-    let (mut log, _) = reopen(&disk, compacted(), opening);
+    let (mut log, _) = reopen(&disk, compacted_config(), options);
 
     clean(&mut log, NOW).unwrap();
 
-    assert_eq!(shown(&log), "1:a=2");
+    assert_eq!(render(&log), "1:a=2");
 }
 
 /// A new replica copied a log in which the first batches of an epoch were compacted away, and recorded a later start for that
 /// epoch. As leader it then let a returning follower keep uncommitted records at those offsets.
 #[test]
 fn a_replica_that_copies_a_compacted_log_learns_where_each_leader_epoch_starts() {
-    let (_, mut log) = table();
+    let (_, mut log) = compacted_log();
     for epoch in [1, 1, 2, 2, 4, 4, 4] {
-        let batch = filled(of_producer(7, 0).transactional(), &[("k", Some("aborted"))]);
-        let append = partition_log::LeaderAppend {
-            origin: partition_log::Origin::Coordinator,
-            ..by_leader(epoch)
+        let batch = build_batch(producer_builder(7, 0).transactional(), &[("k", Some("aborted"))]);
+        let append = partition_log::LeaderAppendParams {
+            origin: partition_log::AppendOrigin::Coordinator,
+            ..leader_params(epoch)
         };
         log.append_as_leader(None, &batch, append).unwrap();
     }
-    let mut marker = of_producer(7, -1).transactional().control();
+    let mut marker = producer_builder(7, -1).transactional().control();
     marker.append(NOW.0, Some(&[0; 4]), Some(&[0; 6]), &[]);
-    let append = partition_log::LeaderAppend {
-        origin: partition_log::Origin::Coordinator,
-        ..by_leader(4)
+    let append = partition_log::LeaderAppendParams {
+        origin: partition_log::AppendOrigin::Coordinator,
+        ..leader_params(4)
     };
-    log.append_as_leader(None, &parsed(marker), append).unwrap();
+    log.append_as_leader(None, &build_parsed(marker), append).unwrap();
     for round in 0..3 {
-        log.append_as_leader(None, &plain(&[("k", Some("v"))]), by_leader(5 + round))
+        log.append_as_leader(None, &plain_batch(&[("k", Some("v"))]), leader_params(5 + round))
             .unwrap();
         support::publish_all(&mut log);
-        seal(&mut log);
+        roll_and_sync(&mut log);
         clean(&mut log, after(i64::from(round) * 2 * RETENTION_MS)).unwrap();
     }
 
-    let (_, mut replica) = table();
+    let (_, mut replica) = compacted_log();
     let copied = read_all(&log.view(), Offset::ZERO);
     replica.append_as_follower(&copied, LeaderEpoch(7), NOW).unwrap();
     support::publish_all(&mut replica);
 
     assert_eq!(replica.view().epochs().entries(), log.view().epochs().entries());
-    assert_eq!(shown(&replica), "10:k=v");
+    assert_eq!(render(&replica), "10:k=v");
     assert_eq!(replica.open_transactions().count(), 0);
 }

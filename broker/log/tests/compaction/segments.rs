@@ -4,20 +4,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use host::{Disk, OpenMode, WallMs};
 use ids::{LeaderEpoch, Offset};
-use partition_log::{CleaningStop, CleanupPolicy, LogConfig, LogFault, Tombstones};
+use partition_log::{CleaningError, CleanupPolicy, LogConfig, LogFault, TombstonePolicy};
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
 
-use crate::support::{NOW, append, batches, dir, files, fresh, parsed, publish_all};
+use crate::support::{NOW, append, batches, build_parsed, dir, files, new_log, publish_all};
 use crate::table::*;
 
 #[test]
 fn small_segments_become_one_with_the_time_of_the_last() {
-    let (disk, mut log) = table();
+    let (disk, mut log) = compacted_log();
     for (n, key) in (1..).zip(["a", "b", "a"]) {
         disk.set_wall(WallMs(n));
-        append(&mut log, &plain(&[(key, Some("1"))]));
-        seal(&mut log);
+        append(&mut log, &plain_batch(&[(key, Some("1"))]));
+        roll_and_sync(&mut log);
     }
     disk.set_wall(WallMs(99));
 
@@ -42,11 +42,11 @@ fn small_segments_become_one_with_the_time_of_the_last() {
 
 #[test]
 fn a_large_segment_that_loses_nothing_is_not_written_again() {
-    let (_, mut log) = table();
-    append(&mut log, &plain(&[("large", Some(&"v".repeat(1_500)))]));
-    seal(&mut log);
-    append(&mut log, &plain(&[("a", Some("1")), ("a", Some("2"))]));
-    seal(&mut log);
+    let (_, mut log) = compacted_log();
+    append(&mut log, &plain_batch(&[("large", Some(&"v".repeat(1_500)))]));
+    roll_and_sync(&mut log);
+    append(&mut log, &plain_batch(&[("a", Some("1")), ("a", Some("2"))]));
+    roll_and_sync(&mut log);
 
     let cleaned = clean(&mut log, NOW).unwrap();
 
@@ -58,56 +58,61 @@ fn a_large_segment_that_loses_nothing_is_not_written_again() {
 
 #[test]
 fn old_records_are_not_put_beside_young_ones_where_age_deletes() {
-    let (_, mut log) = fresh(LogConfig {
+    let (_, mut log) = new_log(LogConfig {
         cleanup: CleanupPolicy::CompactAndDelete,
         retention_ms: Some(10_000),
         segment_ms: 1_000,
-        ..compacted()
+        ..compacted_config()
     });
     for (key, time) in [(b"a", -9_000), (b"b", 0)] {
         let mut builder = BatchBuilder::new(Codec::None);
         builder.append(NOW.0 + time, Some(key), Some(b"1"), &[]);
-        append(&mut log, &parsed(builder));
+        append(&mut log, &build_parsed(builder));
     }
-    seal(&mut log);
-    let cleaning = begin(&mut log, NOW).unwrap();
+    roll_and_sync(&mut log);
+    let cleaning = start_cleaning(&mut log, NOW).unwrap();
     assert_eq!(
         log.delete_old_segments(after(2_000)).unwrap(),
         [],
         "not while it is cleaned"
     );
-    finish(&mut log, cleaning).unwrap();
+    finish_cleaning(&mut log, cleaning).unwrap();
 
     log.delete_old_segments(after(2_000)).unwrap();
 
-    assert_eq!(shown(&log), "1:b=1");
+    assert_eq!(render(&log), "1:b=1");
 }
 
 /// BC-096.
 #[test]
 fn what_outgrows_a_segment_by_size_or_by_offsets_is_split() {
-    let (disk, mut log) = table();
+    let (disk, mut log) = compacted_log();
     let value = "v".repeat(300);
     for key in ["a", "b", "c", "d", "a"] {
-        append(&mut log, &plain(&[(key, Some(&value))]));
+        append(&mut log, &plain_batch(&[(key, Some(&value))]));
     }
-    seal(&mut log);
+    roll_and_sync(&mut log);
     let far = BatchBuilder::new(Codec::None)
         .base_offset((1 << 31) + 10)
         .leader_epoch(0);
-    (log.append_as_follower(&filled(far, &[("b", Some("far"))]).bytes, LeaderEpoch(0), NOW)).unwrap();
+    (log.append_as_follower(
+        &build_batch(far, &[("b", Some("far"))]).bytes,
+        LeaderEpoch(0),
+        NOW,
+    ))
+    .unwrap();
     publish_all(&mut log);
-    seal(&mut log);
-    let before = state(&committed(&log));
-    log.configure(LogConfig {
+    roll_and_sync(&mut log);
+    let before = latest_by_key(&read_committed(&log));
+    log.update_config(LogConfig {
         segment_bytes: 1_000,
-        ..compacted()
+        ..compacted_config()
     });
 
     clean(&mut log, NOW).unwrap();
 
-    assert_eq!(committed(&log).len(), 4);
-    assert_eq!(state(&committed(&log)), before);
+    assert_eq!(read_committed(&log).len(), 4);
+    assert_eq!(latest_by_key(&read_committed(&log)), before);
     assert!(
         disk.list(&dir())
             .unwrap()
@@ -120,70 +125,80 @@ fn what_outgrows_a_segment_by_size_or_by_offsets_is_split() {
 /// BC-097.
 #[test]
 fn holes_wider_than_the_keys_can_count_are_passed_and_the_work_ends() {
-    let (_, mut log) = table();
+    let (_, mut log) = compacted_log();
     for base in [0, 1 << 33, 1 << 40] {
         let builder = BatchBuilder::new(Codec::None).base_offset(base).leader_epoch(0);
-        (log.append_as_follower(&filled(builder, &[("a", Some("1"))]).bytes, LeaderEpoch(0), NOW)).unwrap();
+        (log.append_as_follower(
+            &build_batch(builder, &[("a", Some("1"))]).bytes,
+            LeaderEpoch(0),
+            NOW,
+        ))
+        .unwrap();
     }
     publish_all(&mut log);
-    seal(&mut log);
+    roll_and_sync(&mut log);
 
     let rounds = std::iter::from_fn(|| clean(&mut log, NOW)).take(10).count();
 
-    assert_eq!((rounds, shown(&log)), (3, format!("{}:a=1", 1_i64 << 40)));
+    assert_eq!((rounds, render(&log)), (3, format!("{}:a=1", 1_i64 << 40)));
 }
 
 #[test]
 fn more_keys_than_there_is_room_for_take_more_rounds_also_within_one_batch() {
-    let (_, mut log) = fresh(LogConfig {
+    let (_, mut log) = new_log(LogConfig {
         segment_bytes: 100_000,
-        ..compacted()
+        ..compacted_config()
     });
     let keys: Vec<String> = (0..1_000).map(|n| (n % 300).to_string()).collect();
     append(
         &mut log,
-        &plain(
+        &plain_batch(
             &keys
                 .iter()
                 .map(|key| (key.as_str(), Some("v")))
                 .collect::<Vec<_>>(),
         ),
     );
-    seal(&mut log);
+    roll_and_sync(&mut log);
 
     let mut rounds = 0;
     while let Some(cleaning) = log
-        .begin_cleaning(NOW, Tombstones::Expire, limits(2_000))
+        .start_cleaning(NOW, TombstonePolicy::Expire, limits(2_000))
         .unwrap()
     {
-        assert!(finish(&mut log, cleaning).unwrap().keys <= 100);
+        assert!(finish_cleaning(&mut log, cleaning).unwrap().keys <= 100);
         rounds += 1;
     }
 
-    assert!(committed(&log).iter().map(|record| record.offset).eq(700..1_000));
+    assert!(
+        read_committed(&log)
+            .iter()
+            .map(|record| record.offset)
+            .eq(700..1_000)
+    );
     assert_eq!(rounds, 12);
 }
 
 #[test]
 fn damage_stops_a_cleaning_before_it_takes_or_seals_anything() {
     for is_dirty in [true, false] {
-        let (disk, mut log) = table();
-        append(&mut log, &plain(&[("a", Some("1")), ("b", Some("2"))]));
-        seal(&mut log);
+        let (disk, mut log) = compacted_log();
+        append(&mut log, &plain_batch(&[("a", Some("1")), ("b", Some("2"))]));
+        roll_and_sync(&mut log);
         if !is_dirty {
             clean(&mut log, NOW).unwrap();
         }
-        append(&mut log, &plain(&[("a", Some("3"))]));
-        seal(&mut log);
+        append(&mut log, &plain_batch(&[("a", Some("3"))]));
+        roll_and_sync(&mut log);
         let path = dir().join("00000000000000000000.log");
         disk.flip_bit(&path, 90, 0).unwrap();
         let damaged = disk.read_file(&path, 1_000).unwrap();
 
-        let cleaning = begin(&mut log, NOW).unwrap();
-        let stop = finish(&mut log, cleaning).unwrap_err();
+        let cleaning = start_cleaning(&mut log, NOW).unwrap();
+        let stop = finish_cleaning(&mut log, cleaning).unwrap_err();
 
         assert!(
-            matches!(stop, CleaningStop::Fault(LogFault::Damaged { .. })),
+            matches!(stop, CleaningError::Fault(LogFault::Corrupt { .. })),
             "{stop}"
         );
         assert_eq!(disk.read_file(&path, 1_000).unwrap(), damaged);
@@ -193,33 +208,36 @@ fn damage_stops_a_cleaning_before_it_takes_or_seals_anything() {
 
 #[test]
 fn a_few_bytes_that_unfold_to_a_huge_record_take_no_memory() {
-    let (_, mut log) = fresh(LogConfig {
+    let (_, mut log) = new_log(LogConfig {
         segment_bytes: 100_000,
-        ..compacted()
+        ..compacted_config()
     });
     let mut builder = BatchBuilder::new(Codec::Zstd).level(-5);
     builder.append(NOW.0, Some(b"k"), Some(&vec![0; 65 << 20]), &[]);
-    append(&mut log, &parsed(builder));
-    seal(&mut log);
+    append(&mut log, &build_parsed(builder));
+    roll_and_sync(&mut log);
 
-    let cleaning = begin(&mut log, NOW).unwrap();
+    let cleaning = start_cleaning(&mut log, NOW).unwrap();
 
     assert!(matches!(
-        finish(&mut log, cleaning),
-        Err(CleaningStop::RecordTooLarge { .. })
+        finish_cleaning(&mut log, cleaning),
+        Err(CleaningError::RecordTooLarge { .. })
     ));
 }
 
 #[test]
 fn a_cleaning_leaves_producers_room_on_the_disk() {
-    let (disk, mut log) = table();
+    let (disk, mut log) = compacted_log();
     let value = "v".repeat(500);
-    append(&mut log, &plain(&[("a", Some("1")), ("a", Some(&value))]));
-    seal(&mut log);
+    append(&mut log, &plain_batch(&[("a", Some("1")), ("a", Some(&value))]));
+    roll_and_sync(&mut log);
     disk.set_capacity(Some(disk.used_bytes() + 1_500));
 
-    let cleaning = begin(&mut log, NOW).unwrap();
-    assert!(matches!(finish(&mut log, cleaning), Err(CleaningStop::NoRoom)));
+    let cleaning = start_cleaning(&mut log, NOW).unwrap();
+    assert!(matches!(
+        finish_cleaning(&mut log, cleaning),
+        Err(CleaningError::DiskFull)
+    ));
 
     disk.set_capacity(Some(disk.used_bytes() + 2_500));
     clean(&mut log, NOW).unwrap();
@@ -227,21 +245,22 @@ fn a_cleaning_leaves_producers_room_on_the_disk() {
 
 #[test]
 fn readers_get_whole_batches_and_every_key_while_segments_are_replaced() {
-    let (_, mut log) = table();
+    let (_, mut log) = compacted_log();
     let write = |log: &mut partition_log::Log, round: usize| {
         for key in ["a", "b", "c"] {
-            append(log, &plain(&[(key, Some(&"v".repeat(round % 50)))]));
+            append(log, &plain_batch(&[(key, Some(&"v".repeat(round % 50)))]));
         }
-        seal(log);
+        roll_and_sync(log);
     };
     write(&mut log, 0);
     let (view, is_over) = (log.view(), AtomicBool::new(false));
     std::thread::scope(|scope| {
         scope.spawn(|| {
             while !is_over.load(Ordering::Relaxed) {
-                let records: Vec<Seen> = batches(&view, Offset(0)).iter().flat_map(records_of).collect();
+                let records: Vec<ConsumedRecord> =
+                    batches(&view, Offset(0)).iter().flat_map(records_of).collect();
                 assert!(records.is_sorted_by(|a, b| a.offset < b.offset));
-                assert_eq!(state(&records).len(), 3);
+                assert_eq!(latest_by_key(&records).len(), 3);
             }
         });
         for round in 1..300 {

@@ -5,26 +5,26 @@ use std::ops::ControlFlow;
 
 use host::{SimDisk, WallMs};
 use partition_log::{
-    Cleaned, CleanerLimits, Cleaning, CleaningStop, CleanupPolicy, Compaction, KeyRoom, LeaderAppend, Log,
-    LogConfig, Origin, Progress, Tombstones,
+    AppendOrigin, CleanerLimits, CleanerStats, CleaningError, CleaningPass, CleaningProgress, CleanupPolicy,
+    CompactionConfig, LeaderAppendParams, Log, LogConfig, OffsetMapSize, TombstonePolicy,
 };
 use wire::batch::{Batch, BatchBuilder, ProducerState, TimestampType};
 use wire::codec::Codec;
 
-use crate::support::{NOW, batches, by_leader, fresh, parsed, publish_all, sync};
+use crate::support::{NOW, batches, build_parsed, leader_params, new_log, publish_all, sync};
 
 /// `delete.retention.ms`.
 pub const RETENTION_MS: i64 = 3_000;
 /// A key, and a value unless it is a tombstone.
 pub type Pair<'a> = (&'a str, Option<&'a str>);
 
-pub fn compacted() -> LogConfig {
+pub fn compacted_config() -> LogConfig {
     LogConfig {
         cleanup: CleanupPolicy::Compact,
-        compaction: Compaction {
-            dirty_ppm_min: 0,
-            tombstone_retention_ms: RETENTION_MS as u64,
-            ..Compaction::default()
+        compaction: CompactionConfig {
+            min_dirty_ppm: 0,
+            delete_retention_ms: RETENTION_MS as u64,
+            ..CompactionConfig::default()
         },
         index_interval_bytes: 100,
         segment_bytes: 4_000,
@@ -32,13 +32,13 @@ pub fn compacted() -> LogConfig {
     }
 }
 
-pub fn table() -> (SimDisk, Log) {
-    fresh(compacted())
+pub fn compacted_log() -> (SimDisk, Log) {
+    new_log(compacted_config())
 }
 
 pub fn limits(key_bytes: u64) -> CleanerLimits {
     CleanerLimits {
-        keys: KeyRoom {
+        offset_map: OffsetMapSize {
             size_bytes: key_bytes,
             load_percent: 90,
         },
@@ -51,7 +51,7 @@ pub fn after(ms: i64) -> WallMs {
 }
 
 /// Each record has a header and a time of its own.
-pub fn filled(mut builder: BatchBuilder, pairs: &[Pair<'_>]) -> Batch {
+pub fn build_batch(mut builder: BatchBuilder, pairs: &[Pair<'_>]) -> Batch {
     for (n, (key, value)) in (0..).zip(pairs) {
         let header = format!("{key}{value:?}");
         let headers = [(&b"h"[..], Some(header.as_bytes()))];
@@ -62,14 +62,14 @@ pub fn filled(mut builder: BatchBuilder, pairs: &[Pair<'_>]) -> Batch {
             &headers,
         );
     }
-    parsed(builder)
+    build_parsed(builder)
 }
 
-pub fn plain(pairs: &[Pair<'_>]) -> Batch {
-    filled(BatchBuilder::new(Codec::None), pairs)
+pub fn plain_batch(pairs: &[Pair<'_>]) -> Batch {
+    build_batch(BatchBuilder::new(Codec::None), pairs)
 }
 
-pub fn of_producer(id: i64, base_sequence: i32) -> BatchBuilder {
+pub fn producer_builder(id: i64, base_sequence: i32) -> BatchBuilder {
     BatchBuilder::new(Codec::None).producer(ProducerState {
         id,
         epoch: 0,
@@ -78,42 +78,43 @@ pub fn of_producer(id: i64, base_sequence: i32) -> BatchBuilder {
 }
 
 pub fn end_transaction(log: &mut Log, id: i64, commits: bool) {
-    let mut builder = of_producer(id, -1).transactional().control();
+    let mut builder = producer_builder(id, -1).transactional().control();
     builder.append(NOW.0, Some(&[0, 0, 0, commits.into()]), Some(&[0; 6]), &[]);
-    let append = LeaderAppend {
-        origin: Origin::Coordinator,
-        ..by_leader(0)
+    let append = LeaderAppendParams {
+        origin: AppendOrigin::Coordinator,
+        ..leader_params(0)
     };
-    log.append_as_leader(None, &parsed(builder), append).unwrap();
+    log.append_as_leader(None, &build_parsed(builder), append)
+        .unwrap();
     publish_all(log);
 }
 
 /// Ends the segment that is written, as `max.compaction.lag.ms` does, and syncs.
-pub fn seal(log: &mut Log) {
+pub fn roll_and_sync(log: &mut Log) {
     let config = log.config().clone();
-    let mut impatient = config.clone();
-    (impatient.cleanup, impatient.compaction.lag_max_ms) = (CleanupPolicy::Compact, Some(1));
-    log.configure(impatient);
+    let mut low_lag = config.clone();
+    (low_lag.cleanup, low_lag.compaction.max_lag_ms) = (CleanupPolicy::Compact, Some(1));
+    log.update_config(low_lag);
     log.prepare_cleaning(after(1 << 40)).unwrap();
-    log.configure(config);
+    log.update_config(config);
     sync(log);
 }
 
-pub fn begin(log: &mut Log, now: WallMs) -> Option<Cleaning> {
-    log.begin_cleaning(now, Tombstones::Expire, limits(1 << 20))
+pub fn start_cleaning(log: &mut Log, now: WallMs) -> Option<CleaningPass> {
+    log.start_cleaning(now, TombstonePolicy::Expire, limits(1 << 20))
         .unwrap()
 }
 
-pub fn advance(cleaning: &mut Cleaning) -> Result<Progress, CleaningStop> {
+pub fn advance(cleaning: &mut CleaningPass) -> Result<CleaningProgress, CleaningError> {
     cleaning.advance(&mut |_| ControlFlow::Continue(()))
 }
 
-pub fn finish(log: &mut Log, mut cleaning: Cleaning) -> Result<Cleaned, CleaningStop> {
+pub fn finish_cleaning(log: &mut Log, mut cleaning: CleaningPass) -> Result<CleanerStats, CleaningError> {
     loop {
         match advance(&mut cleaning)? {
-            Progress::Replace(mut replacement) => log.replace(&mut replacement)?.remove()?,
-            Progress::Done(cleaned) => {
-                log.cleaned(cleaning.wanted(), &cleaned);
+            CleaningProgress::Replace(mut replacement) => log.replace_segments(&mut replacement)?.remove()?,
+            CleaningProgress::Done(cleaned) => {
+                log.finish_cleaning(cleaning.cancel_token(), &cleaned);
                 return Ok(cleaned);
             }
         }
@@ -121,37 +122,40 @@ pub fn finish(log: &mut Log, mut cleaning: Cleaning) -> Result<Cleaned, Cleaning
 }
 
 /// One cleaning, if one is due.
-pub fn clean(log: &mut Log, now: WallMs) -> Option<Cleaned> {
-    let cleaning = begin(log, now)?;
-    Some(finish(log, cleaning).unwrap())
+pub fn clean(log: &mut Log, now: WallMs) -> Option<CleanerStats> {
+    let cleaning = start_cleaning(log, now)?;
+    Some(finish_cleaning(log, cleaning).unwrap())
 }
 
 /// A record as a consumer gets it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
+pub struct ConsumedRecord {
     pub offset: i64,
     pub key: String,
     pub value: Option<String>,
-    pub time: i64,
+    pub timestamp: i64,
     pub headers: Vec<Vec<u8>>,
 }
 
-pub fn records_of(batch: &Batch) -> Vec<Seen> {
+pub fn records_of(batch: &Batch) -> Vec<ConsumedRecord> {
     let (header, body) = (&batch.header, batch.body(1 << 30).unwrap());
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let records = batch.records(&body).map(Result::unwrap).map(|record| Seen {
-        offset: header.base_offset + i64::from(record.offset_delta),
-        key: record.key.map(text).unwrap_or_default(),
-        value: record.value.map(text),
-        time: match header.attributes.timestamp_type() {
-            TimestampType::CreateTime => header.base_timestamp.wrapping_add(record.timestamp_delta),
-            TimestampType::LogAppendTime => header.max_timestamp,
-        },
-        headers: record
-            .headers
-            .map(|header| header.value.unwrap().to_vec())
-            .collect(),
-    });
+    let records = batch
+        .records(&body)
+        .map(Result::unwrap)
+        .map(|record| ConsumedRecord {
+            offset: header.base_offset + i64::from(record.offset_delta),
+            key: record.key.map(text).unwrap_or_default(),
+            value: record.value.map(text),
+            timestamp: match header.attributes.timestamp_type() {
+                TimestampType::CreateTime => header.base_timestamp.wrapping_add(record.timestamp_delta),
+                TimestampType::LogAppendTime => header.max_timestamp,
+            },
+            headers: record
+                .headers
+                .map(|header| header.value.unwrap().to_vec())
+                .collect(),
+        });
     records.collect()
 }
 
@@ -160,20 +164,22 @@ pub fn all_batches(log: &Log) -> Vec<Batch> {
 }
 
 /// What a consumer gets with `read_committed`, by the rules that clients follow.
-pub fn committed(log: &Log) -> Vec<Seen> {
+pub fn read_committed(log: &Log) -> Vec<ConsumedRecord> {
     let bounds = log.bounds();
     let mut aborted = (log
         .view()
         .aborted_transactions(bounds.log_start, bounds.last_stable))
     .unwrap();
-    let (mut skipped, mut seen) = (Vec::new(), Vec::new());
+    let (mut skipped, mut consumed) = (Vec::new(), Vec::new());
     for batch in all_batches(log) {
         let header = batch.header;
         if bounds.last_stable.0 <= header.base_offset {
             break;
         }
-        let begun = aborted.extract_if(.., |transaction| transaction.first.0 <= header.last_offset());
-        skipped.extend(begun.map(|transaction| transaction.producer.0));
+        let started = aborted.extract_if(.., |transaction| {
+            transaction.first_offset.0 <= header.last_offset()
+        });
+        skipped.extend(started.map(|transaction| transaction.producer.0));
         if header.attributes.is_control() {
             if records_of(&batch)
                 .first()
@@ -182,16 +188,16 @@ pub fn committed(log: &Log) -> Vec<Seen> {
                 skipped.retain(|id| *id != header.producer_id);
             }
         } else if !(header.attributes.is_transactional() && skipped.contains(&header.producer_id)) {
-            seen.extend(records_of(&batch));
+            consumed.extend(records_of(&batch));
         }
     }
-    seen
+    consumed
 }
 
 /// The same in a few words: `0:a=1 3:b`.
-pub fn shown(log: &Log) -> String {
-    let words = committed(log).into_iter().map(
-        |Seen {
+pub fn render(log: &Log) -> String {
+    let words = read_committed(log).into_iter().map(
+        |ConsumedRecord {
              offset, key, value, ..
          }| match value {
             Some(value) => format!("{offset}:{key}={value}"),
@@ -202,7 +208,7 @@ pub fn shown(log: &Log) -> String {
 }
 
 /// What these records add up to.
-pub fn state(records: &[Seen]) -> BTreeMap<String, Seen> {
+pub fn latest_by_key(records: &[ConsumedRecord]) -> BTreeMap<String, ConsumedRecord> {
     let mut state: BTreeMap<_, _> = records
         .iter()
         .map(|record| (record.key.clone(), record.clone()))
@@ -212,9 +218,9 @@ pub fn state(records: &[Seen]) -> BTreeMap<String, Seen> {
 }
 
 /// Base offset, last offset and count of each batch.
-pub fn outline(log: &Log) -> Vec<(i64, i64, i32)> {
+pub fn batch_summaries(log: &Log) -> Vec<(i64, i64, i32)> {
     let headers = all_batches(log).into_iter().map(|batch| batch.header);
     headers
-        .map(|it| (it.base_offset, it.last_offset(), it.record_count))
+        .map(|item| (item.base_offset, item.last_offset(), item.record_count))
         .collect()
 }

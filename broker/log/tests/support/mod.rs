@@ -11,8 +11,8 @@ use bytes::Bytes;
 use host::{Disk, SeededEntropy, SimDisk, WallMs};
 use ids::{LeaderEpoch, Offset, TopicId};
 use partition_log::{
-    AppendError, AppendRefusal, Appended, FirstBatch, LeaderAppend, Log, LogConfig, LogHost, OpenReport,
-    Opening, Origin, ReadView,
+    AppendError, AppendInfo, AppendOrigin, AppendRefusal, FirstBatch, LeaderAppendParams, Log, LogConfig,
+    LogHost, OpenOptions, OpenReport, ReadView,
 };
 use wire::batch::{Batch, BatchBuilder, Batches, ProducerState};
 use wire::codec::Codec;
@@ -33,42 +33,42 @@ pub fn dir() -> PathBuf {
 }
 
 /// A disk in memory, and an empty log on it.
-pub fn fresh(config: LogConfig) -> (SimDisk, Log) {
+pub fn new_log(config: LogConfig) -> (SimDisk, Log) {
     let disk = SimDisk::new();
     disk.create_dir_all(Path::new("/logs")).unwrap();
     let log = Log::create(&host_on(disk.clone()), &dir(), config, TOPIC, NOW).unwrap();
     (disk, log)
 }
 
-pub fn recovering(from: i64) -> Opening {
-    Opening {
+pub fn unclean_options(from: i64) -> OpenOptions {
+    OpenOptions {
         recover_from: Some(Offset(from)),
         log_start: Offset::ZERO,
         high_watermark: Offset::ZERO,
-        cleaned_upto: Offset::ZERO,
+        first_dirty_offset: Offset::ZERO,
     }
 }
 
-pub fn clean() -> Opening {
-    Opening {
+pub fn clean_options() -> OpenOptions {
+    OpenOptions {
         recover_from: None,
         log_start: Offset::ZERO,
         high_watermark: Offset::ZERO,
-        cleaned_upto: Offset::ZERO,
+        first_dirty_offset: Offset::ZERO,
     }
 }
 
-pub fn reopen(disk: &SimDisk, config: LogConfig, opening: Opening) -> (Log, OpenReport) {
-    Log::open(&host_on(disk.clone()), &dir(), config, opening, NOW).unwrap()
+pub fn reopen(disk: &SimDisk, config: LogConfig, options: OpenOptions) -> (Log, OpenReport) {
+    Log::open(&host_on(disk.clone()), &dir(), config, options, NOW).unwrap()
 }
 
 /// Values `v0`, `v1`, … without keys, one millisecond apart from `NOW`.
 pub fn values(count: usize) -> Batch {
-    sized(count, 2)
+    sized_batch(count, 2)
 }
 
 /// `count` records with values of `size` bytes.
-pub fn sized(count: usize, size: usize) -> Batch {
+pub fn sized_batch(count: usize, size: usize) -> Batch {
     let mut builder = BatchBuilder::new(Codec::None);
     for n in 0..count {
         builder.append(
@@ -78,18 +78,18 @@ pub fn sized(count: usize, size: usize) -> Batch {
             &[],
         );
     }
-    parsed(builder)
+    build_parsed(builder)
 }
 
 /// One record of that time.
-pub fn at_time(timestamp: i64) -> Batch {
+pub fn batch_at(timestamp: i64) -> Batch {
     let mut builder = BatchBuilder::new(Codec::None);
     builder.append(timestamp, None, Some(b"v"), &[]);
-    parsed(builder)
+    build_parsed(builder)
 }
 
 /// `count` records of an idempotent producer.
-pub fn sequenced(id: i64, epoch: i16, base_sequence: i32, count: usize) -> Batch {
+pub fn idempotent_batch(id: i64, epoch: i16, base_sequence: i32, count: usize) -> Batch {
     let mut builder = BatchBuilder::new(Codec::None).producer(ProducerState {
         id,
         epoch,
@@ -98,11 +98,11 @@ pub fn sequenced(id: i64, epoch: i16, base_sequence: i32, count: usize) -> Batch
     for n in 0..count {
         builder.append(NOW.0 + n as i64, None, Some(b"v"), &[]);
     }
-    parsed(builder)
+    build_parsed(builder)
 }
 
 /// One record of a transaction.
-pub fn data(id: i64, base_sequence: i32) -> Batch {
+pub fn txn_batch(id: i64, base_sequence: i32) -> Batch {
     let producer = ProducerState {
         id,
         epoch: 0,
@@ -110,7 +110,7 @@ pub fn data(id: i64, base_sequence: i32) -> Batch {
     };
     let mut builder = BatchBuilder::new(Codec::None).producer(producer).transactional();
     builder.append(NOW.0, None, Some(b"v"), &[]);
-    parsed(builder)
+    build_parsed(builder)
 }
 
 /// 0 aborts, 1 commits.
@@ -125,32 +125,32 @@ pub fn marker(id: i64, kind: u8) -> Batch {
         .transactional()
         .control();
     builder.append(NOW.0, Some(&[0, 0, 0, kind]), Some(&[0, 0, 0, 0, 0, 5]), &[]);
-    parsed(builder)
+    build_parsed(builder)
 }
 
 pub fn append_marker(log: &mut Log, marker: &Batch) {
-    let append = LeaderAppend {
-        origin: Origin::Coordinator,
-        ..by_leader(0)
+    let append = LeaderAppendParams {
+        origin: AppendOrigin::Coordinator,
+        ..leader_params(0)
     };
     log.append_as_leader(None, marker, append).unwrap();
     publish_all(log);
 }
 
-pub fn parsed(builder: BatchBuilder) -> Batch {
+pub fn build_parsed(builder: BatchBuilder) -> Batch {
     Batch::parse(&builder.build()).unwrap()
 }
 
-pub fn by_leader(epoch: i32) -> LeaderAppend {
-    LeaderAppend {
+pub fn leader_params(epoch: i32) -> LeaderAppendParams {
+    LeaderAppendParams {
         leader_epoch: LeaderEpoch(epoch),
         now: NOW,
-        origin: Origin::Client,
+        origin: AppendOrigin::Client,
     }
 }
 
-pub fn append(log: &mut Log, batch: &Batch) -> Appended {
-    let appended = log.append_as_leader(None, batch, by_leader(0)).unwrap();
+pub fn append(log: &mut Log, batch: &Batch) -> AppendInfo {
+    let appended = log.append_as_leader(None, batch, leader_params(0)).unwrap();
     publish_all(log);
     appended
 }
@@ -158,12 +158,12 @@ pub fn append(log: &mut Log, batch: &Batch) -> Appended {
 /// As if every replica had everything.
 pub fn publish_all(log: &mut Log) {
     let end = log.log_end();
-    log.publish(end, log.last_stable_below(end));
+    log.publish(end, log.last_stable_offset(end));
 }
 
-pub fn refusal(result: Result<Appended, AppendError>) -> AppendRefusal {
+pub fn refusal(result: Result<AppendInfo, AppendError>) -> AppendRefusal {
     match result {
-        Err(AppendError::Refused(refusal)) => refusal,
+        Err(AppendError::Rejected(refusal)) => refusal,
         other => panic!("not refused: {other:?}"),
     }
 }
@@ -171,7 +171,7 @@ pub fn refusal(result: Result<Appended, AppendError>) -> AppendRefusal {
 pub fn sync(log: &mut Log) {
     if let Some(job) = log.sync_job().unwrap() {
         let synced = job.run().unwrap();
-        log.synced(synced);
+        log.finish_sync(synced);
     }
 }
 
@@ -181,19 +181,19 @@ pub fn read_all(view: &ReadView, from: Offset) -> Bytes {
     loop {
         // To the end that the log has then: before an earlier one a cleaning may have left nothing.
         let end = Offset(i64::MAX);
-        let Some(slice) = view.read(at, end, 64 * 1024, FirstBatch::Whole).unwrap() else {
+        let Some(slice) = view.read(at, end, 64 * 1024, FirstBatch::Always).unwrap() else {
             break;
         };
         let read = Bytes::from(slice.read().unwrap());
-        let mut whole = 0;
+        let mut complete_bytes = 0;
         for batch in Batches::new(read.clone()) {
             let batch = batch.unwrap();
             batch.check().unwrap();
             at = Offset(batch.header.last_offset() + 1);
-            whole += batch.bytes.len();
+            complete_bytes += batch.bytes.len();
         }
-        assert!(0 < whole, "a read always makes progress");
-        bytes.extend_from_slice(&read[..whole]);
+        assert!(0 < complete_bytes, "a read always makes progress");
+        bytes.extend_from_slice(&read[..complete_bytes]);
     }
     Bytes::from(bytes)
 }
@@ -206,7 +206,7 @@ pub fn batches(view: &ReadView, from: Offset) -> Vec<Batch> {
 }
 
 /// First and last offsets of all batches.
-pub fn spans(view: &ReadView) -> Vec<(i64, i64)> {
+pub fn offset_ranges(view: &ReadView) -> Vec<(i64, i64)> {
     batches(view, view.bounds().log_start)
         .iter()
         .map(|b| (b.header.base_offset, b.header.last_offset()))

@@ -4,57 +4,59 @@ use ids::Offset;
 use partition_log::{AppendOutcome, LogConfig};
 use proptest::prelude::*;
 
-use super::{append, batches, fresh, sequenced};
+use super::{append, batches, idempotent_batch, new_log};
 
 /// What a producer does next.
 #[derive(Clone, Copy, Debug)]
-pub enum Sent {
+pub enum SendStep {
     /// The next batch, of so many records.
     Next(usize),
     /// One of its last batches again, this many back.
-    Again(usize),
+    Retry(usize),
 }
 
 /// What a producer with at most five requests in flight may send.
-pub fn script() -> impl Strategy<Value = Vec<Sent>> {
+pub fn script() -> impl Strategy<Value = Vec<SendStep>> {
     let one = prop_oneof![
-        (1..4usize).prop_map(Sent::Next),
-        (0..5usize).prop_map(Sent::Again)
+        (1..4usize).prop_map(SendStep::Next),
+        (0..5usize).prop_map(SendStep::Retry)
     ];
     prop::collection::vec(one, 1..40)
 }
 
 /// Each batch lies in the log once, however often it was sent, and each answer carries its offset.
-pub fn each_batch_is_stored_once(script: &[Sent]) -> Result<(), String> {
-    let (_disk, mut log) = fresh(LogConfig::default());
+pub fn each_batch_is_stored_once(script: &[SendStep]) -> Result<(), String> {
+    let (_disk, mut log) = new_log(LogConfig::default());
     // First sequence and number of records; the producer is alone, so its sequences are the offsets.
     let mut stored: Vec<(i32, usize)> = Vec::new();
     for sent in script {
         let next = stored.last().map_or(0, |(first, count)| first + *count as i32);
         let (first, count, outcome) = match *sent {
-            Sent::Next(count) => {
+            SendStep::Next(count) => {
                 stored.push((next, count));
                 (next, count, AppendOutcome::Written)
             }
-            Sent::Again(back) => match stored.iter().rev().nth(back) {
+            SendStep::Retry(back) => match stored.iter().rev().nth(back) {
                 Some((first, count)) => (*first, *count, AppendOutcome::Duplicate),
                 None => continue,
             },
         };
-        let appended = append(&mut log, &sequenced(9, 0, first, count));
-        let got = (appended.first, appended.outcome);
+        let appended = append(&mut log, &idempotent_batch(9, 0, first, count));
+        let got = (appended.first_offset, appended.outcome);
         if got != (Offset(i64::from(first)), outcome) {
             return Err(format!("sequence {first} is stored once: {got:?}"));
         }
     }
-    let held: Vec<i32> = batches(&log.view(), Offset::ZERO)
+    let current: Vec<i32> = batches(&log.view(), Offset::ZERO)
         .iter()
         .map(|batch| batch.header.base_sequence)
         .collect();
     let expected: Vec<i32> = stored.iter().map(|(first, _)| *first).collect();
-    if held == expected {
+    if current == expected {
         Ok(())
     } else {
-        Err(format!("each batch is stored once: {held:?}, sent {expected:?}"))
+        Err(format!(
+            "each batch is stored once: {current:?}, sent {expected:?}"
+        ))
     }
 }

@@ -9,39 +9,40 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use host::{DirEntry, Disk, File, LockGuard, OpenMode, SimDisk, WallMs};
 
 /// ENFILE and ENOMEM, as Linux numbers them.
-const NO_DESCRIPTOR: i32 = 23;
-const NO_MEMORY: i32 = 12;
+const ENFILE: i32 = 23;
+const ENOMEM: i32 = 12;
 
 #[derive(Clone, Debug)]
-pub struct ShortDisk {
+pub struct FailingDisk {
     disk: SimDisk,
     /// So many calls are left until one is refused; 0 when it was.
-    left: Arc<AtomicUsize>,
+    calls_left: Arc<AtomicUsize>,
 }
 
-impl ShortDisk {
+impl FailingDisk {
     /// Refuses the `nth` call, from 1.
-    pub fn new(disk: &SimDisk, nth: usize) -> ShortDisk {
-        ShortDisk {
+    pub fn new(disk: &SimDisk, nth: usize) -> FailingDisk {
+        FailingDisk {
             disk: disk.clone(),
-            left: Arc::new(AtomicUsize::new(nth)),
+            calls_left: Arc::new(AtomicUsize::new(nth)),
         }
     }
 
     /// Refuses the `nth` call from now on.
     #[allow(dead_code, reason = "each test file uses its part")]
-    pub fn refuse(&self, nth: usize) {
-        self.left.store(nth, Ordering::Relaxed);
+    pub fn fail_nth(&self, nth: usize) {
+        self.calls_left.store(nth, Ordering::Relaxed);
     }
 
-    pub fn has_refused(&self) -> bool {
-        self.left.load(Ordering::Relaxed) == 0
+    pub fn has_failed(&self) -> bool {
+        self.calls_left.load(Ordering::Relaxed) == 0
     }
 
-    fn asked(&self, error: i32) -> io::Result<()> {
-        let left = self.left.load(Ordering::Relaxed);
-        self.left.store(left.saturating_sub(1), Ordering::Relaxed);
-        match left {
+    fn maybe_fail(&self, error: i32) -> io::Result<()> {
+        let calls_left = self.calls_left.load(Ordering::Relaxed);
+        self.calls_left
+            .store(calls_left.saturating_sub(1), Ordering::Relaxed);
+        match calls_left {
             1 => Err(io::Error::from_raw_os_error(error)),
             _ => Ok(()),
         }
@@ -49,24 +50,24 @@ impl ShortDisk {
 }
 
 #[derive(Debug)]
-struct ShortFile {
+struct FailingFile {
     file: Arc<dyn File>,
-    disk: ShortDisk,
+    disk: FailingDisk,
 }
 
-impl File for ShortFile {
+impl File for FailingFile {
     fn read_at(&self, into: &mut [u8], at: u64) -> io::Result<usize> {
-        self.disk.asked(NO_MEMORY)?;
+        self.disk.maybe_fail(ENOMEM)?;
         self.file.read_at(into, at)
     }
 
     fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<()> {
-        self.disk.asked(NO_MEMORY)?;
+        self.disk.maybe_fail(ENOMEM)?;
         self.file.write_at(bytes, at)
     }
 
     fn write_vectored_at(&self, parts: &[IoSlice<'_>], at: u64) -> io::Result<()> {
-        self.disk.asked(NO_MEMORY)?;
+        self.disk.maybe_fail(ENOMEM)?;
         self.file.write_vectored_at(parts, at)
     }
 
@@ -75,7 +76,7 @@ impl File for ShortFile {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.disk.asked(NO_MEMORY)?;
+        self.disk.maybe_fail(ENOMEM)?;
         self.file.set_len(len)
     }
 
@@ -84,7 +85,7 @@ impl File for ShortFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.disk.asked(NO_MEMORY)?;
+        self.disk.maybe_fail(ENOMEM)?;
         self.file.sync_data()
     }
 
@@ -105,20 +106,20 @@ impl File for ShortFile {
     }
 }
 
-impl Disk for ShortDisk {
-    fn open(&self, path: &Path, how: OpenMode) -> io::Result<Arc<dyn File>> {
-        self.asked(NO_DESCRIPTOR)?;
-        let (file, disk) = (self.disk.open(path, how)?, self.clone());
-        Ok(Arc::new(ShortFile { file, disk }))
+impl Disk for FailingDisk {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
+        self.maybe_fail(ENFILE)?;
+        let (file, disk) = (self.disk.open(path, mode)?, self.clone());
+        Ok(Arc::new(FailingFile { file, disk }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.asked(NO_MEMORY)?;
+        self.maybe_fail(ENOMEM)?;
         self.disk.rename(from, to)
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        self.asked(NO_MEMORY)?;
+        self.maybe_fail(ENOMEM)?;
         self.disk.remove_file(path)
     }
 
@@ -127,7 +128,7 @@ impl Disk for ShortDisk {
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
-        self.asked(NO_DESCRIPTOR)?;
+        self.maybe_fail(ENFILE)?;
         self.disk.list(dir)
     }
 
@@ -140,7 +141,7 @@ impl Disk for ShortDisk {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        self.asked(NO_DESCRIPTOR)?;
+        self.maybe_fail(ENFILE)?;
         self.disk.sync_dir(dir)
     }
 

@@ -6,7 +6,7 @@ use broker_core::group::{self, Effect, Fetch, GroupValue, OffsetValue, Record, R
 use broker_core::shard::{ReplyId, Stamp};
 use broker_core::transaction;
 use host::{Disk as _, SeededEntropy, SimDisk, WallMs};
-use partition_log::{Log, LogConfig, LogHost, Opening};
+use partition_log::{Log, LogConfig, LogHost, OpenOptions};
 use wire::batch::{BatchBuilder, BatchHeader, HEADER_SIZE, update_checksum};
 use wire::codec::Codec;
 
@@ -91,8 +91,8 @@ fn log_of(segments: &[(i64, Vec<u8>)]) -> Log {
         disk: Arc::new(disk),
         entropy: Arc::new(SeededEntropy::new(1)),
     };
-    let opening = Opening {
-        cleaned_upto: Offset(0),
+    let opening = OpenOptions {
+        first_dirty_offset: Offset(0),
         recover_from: None,
         log_start: Offset(0),
         high_watermark: Offset(0),

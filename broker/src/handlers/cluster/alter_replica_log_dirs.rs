@@ -64,7 +64,7 @@ fn accept(node: &Node, image: &Image, topic: &str, partition: i32, path: &Path) 
     if node.dirs.has_failed(hosted.dir()) {
         return Err(ErrorCode::KAFKA_STORAGE_ERROR);
     }
-    if !LogDir::has_room_for_suffix(&hosted.name) {
+    if !LogDir::fits_future_suffix(&hosted.name) {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
     }
     mover::accept(node, &hosted, to).map_err(|fault| {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::access::Operation;
-use partition_log::Retention;
+use partition_log::RetentionLimits;
 use wire::ErrorCode;
 use wire::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
@@ -84,8 +84,8 @@ fn asked(request: &DescribeLogDirsRequest) -> Asked {
     Some(asked)
 }
 
-fn tried(request: &DescribeLogDirsRequest) -> Option<Retention> {
-    (-1 <= request.retention_ms.max(request.retention_bytes)).then(|| Retention {
+fn tried(request: &DescribeLogDirsRequest) -> Option<RetentionLimits> {
+    (-1 <= request.retention_ms.max(request.retention_bytes)).then(|| RetentionLimits {
         bytes: request.retention_bytes.try_into().ok(),
         ms: request.retention_ms.try_into().ok(),
     })

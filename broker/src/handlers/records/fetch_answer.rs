@@ -141,7 +141,7 @@ fn given(index: i32, read: Read, slices: &mut Vec<FileSlice>) -> PartitionData {
     };
     let aborted = |transaction: Aborted| AbortedTransaction {
         producer_id: transaction.producer.0,
-        first_offset: transaction.first.0,
+        first_offset: transaction.first_offset.0,
     };
     PartitionData {
         partition_index: index,

@@ -222,7 +222,7 @@ pub fn read(
         Bound::LastStable => read.last_stable,
     };
     let (limit, first) = match size_max {
-        Allowance::OneBatchOrUpTo(limit) => (limit, FirstBatch::Whole),
+        Allowance::OneBatchOrUpTo(limit) => (limit, FirstBatch::Always),
         Allowance::UpTo(limit) => (limit, FirstBatch::WithinLimit),
     };
     if wanted.offset < upto {
@@ -318,7 +318,7 @@ fn aborted(
     let Some(slice) = slice else {
         return Ok(Vec::new());
     };
-    let found = hosted.log.aborted_in(slice, from, upto);
+    let found = hosted.log.aborted_in_slice(slice, from, upto);
     found.map_err(|fault| Failure::plain(errors::of_fault(&fault)))
 }
 

@@ -248,7 +248,11 @@ fn by_time(
 
 /// The epoch of the first record, if the history reaches that far.
 fn epoch_at_start(hosted: &Hosted, log_start: Offset) -> Option<i32> {
-    hosted.log.epochs().epoch_at(log_start).map(|epoch| epoch.0)
+    hosted
+        .log
+        .epochs()
+        .epoch_for_offset(log_start)
+        .map(|epoch| epoch.0)
 }
 
 fn answered(offset: Offset, timestamp: i64, epoch: Option<i32>) -> ListOffsetsPartitionResponse {

@@ -13,7 +13,7 @@ use futures::FutureExt;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex};
 use metadata::access::{Operation, ResourceType};
 use metadata::image::Topic;
-use partition_log::{Guard, InTransaction, Origin, ProduceVersionLimits, check_payload};
+use partition_log::{AppendOrigin, ProduceVersionLimits, TxnAppend, VerificationGuard, check_payload};
 use smallvec::{SmallVec, smallvec};
 use tokio::sync::oneshot;
 use wire::batch::{Batch, BatchHeader};
@@ -178,7 +178,7 @@ fn dispatch(
     call: &Call,
     sorted: &mut Sorted,
     work: Work,
-    guards: impl Iterator<Item = Result<Option<Guard>, ErrorCode>>,
+    guards: impl Iterator<Item = Result<Option<VerificationGuard>, ErrorCode>>,
 ) {
     sorted.dispatched = call.node.clock.now();
     for (place, ((partition, batch), guard)) in work.into_iter().zip(guards).enumerate() {
@@ -188,9 +188,9 @@ fn dispatch(
                 batch,
                 wish: Wish {
                     acks,
-                    origin: Origin::Client,
+                    origin: AppendOrigin::Client,
                     under: None,
-                    transaction: guard.map(InTransaction::Records),
+                    transaction: guard.map(TxnAppend::Records),
                 },
                 ticket: (Arc::clone(&sorted.ticket), place),
             }),
@@ -432,7 +432,11 @@ fn outcome(index: i32, state: Option<PartState>, hints: &mut Hints<'_>) -> Parti
             PartitionProduceResponse {
                 index,
                 error_code: code,
-                base_offset: if keeps_numbers { appended.first.0 } else { -1 },
+                base_offset: if keeps_numbers {
+                    appended.first_offset.0
+                } else {
+                    -1
+                },
                 log_append_time_ms: appended
                     .log_append_time
                     .filter(|_| outcome == WaitOutcome::Replicated)
@@ -488,7 +492,7 @@ fn failed(
             .into_iter()
             .map(|record| BatchIndexAndErrorMessage {
                 batch_index: record.batch_index,
-                batch_index_error_message: Some(record.why.to_string()),
+                batch_index_error_message: Some(record.reason.to_string()),
             })
             .collect(),
         error_message: error.message,

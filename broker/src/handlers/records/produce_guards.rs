@@ -4,7 +4,7 @@
 
 use broker_core::transaction::{Producer, Version};
 use ids::{PartitionId, ProducerId};
-use partition_log::Guard;
+use partition_log::VerificationGuard;
 use wire::ErrorCode;
 use wire::batch::Batch;
 
@@ -22,7 +22,7 @@ pub async fn guards(
     call: &Call,
     id: &str,
     work: &[(PartitionId, Batch)],
-) -> Vec<Result<Option<Guard>, ErrorCode>> {
+) -> Vec<Result<Option<VerificationGuard>, ErrorCode>> {
     let mut guards = vec![Ok(None); work.len()];
     let (mut producer, mut places, mut partitions) = (None, Vec::new(), Vec::new());
     for (place, (partition, Batch { header, .. })) in work.iter().enumerate() {

@@ -88,7 +88,7 @@ fn shown(producer: ActiveProducer) -> ProducerState {
         last_sequence: producer.last_sequence.unwrap_or(-1),
         last_timestamp: producer.last_timestamp,
         coordinator_epoch: producer.coordinator_epoch.map_or(-1, |epoch| epoch.0),
-        current_txn_start_offset: producer.open_from.map_or(-1, |first| first.0),
+        current_txn_start_offset: producer.txn_first_offset.map_or(-1, |first| first.0),
     }
 }
 

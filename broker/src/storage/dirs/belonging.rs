@@ -94,7 +94,7 @@ pub fn cluster_of(
 ) -> Result<Option<String>, DirsError> {
     let mut cluster: Option<String> = None;
     for path in paths {
-        let Some(identity) = LogDir::identity(host, path)? else {
+        let Some(identity) = LogDir::read_meta_properties(host, path)? else {
             continue;
         };
         if identity.node_id != node {

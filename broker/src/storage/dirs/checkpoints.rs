@@ -79,13 +79,13 @@ impl Dirs {
         now: host::WallMs,
     ) -> Result<(), LogFault> {
         let mut log_dir = self.dirs[dir.0].log_dir.lock();
-        log_dir.note_recovery_point(partition, point);
+        log_dir.update_recovery_point(partition, point);
         let written = self.recovery_written_ms.load(Ordering::Relaxed);
         if now.0 - written < RECOVERY_WRITTEN_EVERY_MS {
             return Ok(());
         }
         self.recovery_written_ms.store(now.0, Ordering::Relaxed);
-        log_dir.write_noted_recovery_points()
+        log_dir.checkpoint_recovery_points()
     }
 
     /// Writes down, at once, that a log begins anew: nothing that was noted of it before counts any more.
@@ -95,7 +95,7 @@ impl Dirs {
     pub fn forget_marks(&self, partition: &TopicPartition, dir: DirIndex) -> Result<(), LogFault> {
         let mut log_dir = self.dirs[dir.0].log_dir.lock();
         self.void_marks(partition);
-        log_dir.forget(partition)
+        log_dir.remove_from_checkpoints(partition)
     }
 
     /// Writes down, at once, that a log was cut and is durable only before `to`. Marks that were noted before the cut and
@@ -161,8 +161,8 @@ impl Dirs {
             "the cleaner's offsets",
             marks,
             |mark| mark.cleaned_upto,
-            LogDir::cleaned_upto,
-            LogDir::write_cleaned,
+            LogDir::first_dirty_offset,
+            LogDir::write_cleaner_offsets,
         );
         points.and(starts).and(cleaned)
     }
@@ -262,7 +262,7 @@ impl Dirs {
             let is_whole = missing.iter().all(|(lacks, _)| lacks.0 != index);
             let is_clean = (all_opened || dir.was_clean) && is_whole;
             if is_clean && !failed.contains(&DirIndex(index)) {
-                all = all.and(dir.log_dir.lock().mark_clean(&mark));
+                all = all.and(dir.log_dir.lock().write_clean_shutdown(&mark));
             }
         }
         all

@@ -8,7 +8,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use host::WallMs;
-use partition_log::{Glance, LogHost, TopicPartition};
+use partition_log::{LogHost, LogSummary, TopicPartition};
 
 use super::directory::DirIndex;
 
@@ -38,7 +38,7 @@ struct Copied {
 #[derive(Clone, Debug)]
 struct Copy {
     path: PathBuf,
-    glance: Glance,
+    glance: LogSummary,
     now: WallMs,
 }
 
@@ -64,7 +64,7 @@ pub(super) fn one_each(
         }
         let copy = |dir: &DirIndex| {
             let path = paths[dir.0].join(partition.to_string());
-            let glance = Glance::at(host, &path);
+            let glance = LogSummary::read(host, &path);
             Copy { path, glance, now }
         };
         let copies = dirs.iter().map(copy).collect();
@@ -111,8 +111,8 @@ impl fmt::Display for Copied {
 
 impl fmt::Display for Copy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Glance {
-            topic,
+        let LogSummary {
+            topic_id: topic,
             log_end,
             modified,
         } = self.glance;

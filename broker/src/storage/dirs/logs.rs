@@ -52,7 +52,7 @@ impl Dirs {
             drop(owners);
             let (path, opening) = {
                 let log_dir = self.dirs[dir.0].log_dir.lock();
-                (log_dir.partition_path(partition), log_dir.opening(partition))
+                (log_dir.partition_path(partition), log_dir.open_options(partition))
             };
             let unclean = !self.dirs[dir.0].was_clean;
             if unclean {
@@ -64,14 +64,14 @@ impl Dirs {
             }
             self.tell(partition, &report);
             owners = self.owners.lock();
-            let found = log.topic();
+            let found = log.topic_id();
             match names::lies_there(found, log.log_end() == Offset::ZERO, topic) {
                 Lies::Own => {
                     owners.opened(partition.clone(), topic);
                     // What is appended to a log that lost its tail is not durable yet. Where a full disk has no room to
                     // write that down, whoever appends owes it.
                     match self.lower_recovery_point(partition, dir, log.recovery_point()) {
-                        Err(fault) if fault.passes() => {}
+                        Err(fault) if fault.is_retriable() => {}
                         lowered => lowered?,
                     }
                     let index = PartitionIndex(partition.partition);
@@ -89,7 +89,7 @@ impl Dirs {
                 Lies::Other => {
                     drop(log);
                     warn!(%partition, %topic, "a log of another topic is set aside");
-                    self.take_name(partition, LogDir::set_aside_as_stray)?;
+                    self.take_name(partition, LogDir::rename_to_stray)?;
                 }
             }
         }
@@ -120,22 +120,22 @@ impl Dirs {
 
     pub(super) fn offline(&self, dir: DirIndex) -> LogFault {
         LogFault::Io {
-            doing: "use",
+            operation: "use",
             path: self.dirs[dir.0].path.clone(),
             source: std::io::Error::other("the log directory is offline"),
         }
     }
 
     fn tell(&self, partition: &TopicPartition, report: &OpenReport) {
-        if !report.set_aside.is_empty() {
-            warn!(%partition, files = ?report.set_aside, "files that are no segments of this log are set aside");
+        if !report.stray_files.is_empty() {
+            warn!(%partition, files = ?report.stray_files, "files that are no segments of this log are set aside");
         }
-        if 0 < report.rebuilt_aborted {
-            warn!(%partition, segments = report.rebuilt_aborted,
+        if 0 < report.rebuilt_txn_indexes {
+            warn!(%partition, segments = report.rebuilt_txn_indexes,
                 "indexes of aborted transactions were missing, changed or not known here; they are made anew from the log");
         }
-        if let Some(cut) = &report.tail_cut {
-            warn!(%partition, log_end = cut.log_end.0, removed_bytes = cut.removed_bytes, why = %cut.why,
+        if let Some(cut) = &report.truncated_tail {
+            warn!(%partition, log_end = cut.log_end.0, removed_bytes = cut.removed_bytes, why = %cut.reason,
                 "a damaged tail was cut off");
         } else if 0 < report.scanned_bytes {
             debug!(%partition, scanned_bytes = report.scanned_bytes, "log recovered");
@@ -195,7 +195,7 @@ impl Dirs {
     /// Faults of the disk.
     pub fn set_aside(&self, partition: &TopicPartition) -> Result<(), LogFault> {
         let _owners = self.owners.lock();
-        self.take_name(partition, LogDir::set_aside_as_stray).map(drop)
+        self.take_name(partition, LogDir::rename_to_stray).map(drop)
     }
 
     /// Renames a partition's directory, so that its name is free.
@@ -230,7 +230,7 @@ impl Dirs {
     pub fn finish_deletions(&self) -> Result<(), LogFault> {
         for dir in &self.dirs {
             let log_dir = dir.log_dir.lock();
-            for path in log_dir.unfinished_deletions()? {
+            for path in log_dir.pending_deletions()? {
                 log_dir.remove(&path)?;
             }
         }

@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 
 use ids::{DirectoryId, PartitionId, TopicId};
-use partition_log::{Glance, LogFault, PartitionDir, TopicPartition};
+use partition_log::{LogFault, LogSummary, PartitionDir, TopicPartition};
 use tracing::{info, warn};
 
 use super::Dirs;
@@ -18,7 +18,7 @@ impl Dirs {
     /// # Errors
     /// Faults of the disk.
     pub fn begin_copy(&self, partition: &TopicPartition, to: DirIndex) -> Result<PartitionDir, LogFault> {
-        self.dirs[to.0].log_dir.lock().begin_copy(partition)
+        self.dirs[to.0].log_dir.lock().create_future_dir(partition)
     }
 
     /// A whole copy becomes the log. Returns what is left in `from`, for [`Dirs::remove`].
@@ -39,7 +39,7 @@ impl Dirs {
         // Two directories are locked only here, behind the names.
         let (mut here, mut there) = (self.dirs[from.0].log_dir.lock(), self.dirs[to.0].log_dir.lock());
         self.cuts.lock().void_marks(&copy.partition);
-        let left = here.hand_over(&mut there, copy)?;
+        let left = here.move_partition(&mut there, copy)?;
         drop((here, there));
         self.placed.lock().insert(copy.partition.clone(), to);
         self.lies_elsewhere(id, to);
@@ -50,7 +50,7 @@ impl Dirs {
     pub fn unfinished_moves(&self) -> Vec<(DirIndex, PartitionDir, Option<TopicId>)> {
         let copies: Vec<_> = self.moving.lock().values().flatten().cloned().collect();
         let with_topic = |(dir, copy): (DirIndex, PartitionDir)| {
-            let topic = Glance::at(&self.host, &copy.path).topic;
+            let topic = LogSummary::read(&self.host, &copy.path).topic_id;
             (dir, copy, topic)
         };
         copies.into_iter().map(with_topic).collect()
@@ -70,13 +70,13 @@ impl Dirs {
             .copies_of(partition, topic)
             .into_iter()
             .max_by_key(|(dir, copy)| {
-                let log_end = Glance::at(&self.host, &copy.path).log_end;
+                let log_end = LogSummary::read(&self.host, &copy.path).log_end;
                 (log_end, self.id(*dir) == assigned)
             });
         let Some((dir, copy)) = best.filter(|(dir, _)| !self.has_failed(*dir)) else {
             return Ok(());
         };
-        self.dirs[dir.0].log_dir.lock().take_over(&copy)?;
+        self.dirs[dir.0].log_dir.lock().promote_future_dir(&copy)?;
         info!(%partition, copy = %copy.path.display(), "a log that was being moved is taken over: there is no other");
         let is_taken = |other: &(DirIndex, PartitionDir)| other.1 == copy;
         if let Some(copies) = self.moving.lock().get_mut(partition) {
@@ -97,8 +97,9 @@ impl Dirs {
 
     fn copies_of(&self, partition: &TopicPartition, topic: TopicId) -> Vec<(DirIndex, PartitionDir)> {
         let copies = self.moving.lock().get(partition).cloned().unwrap_or_default();
-        let is_own =
-            |(_, copy): &(DirIndex, PartitionDir)| Glance::at(&self.host, &copy.path).topic == Some(topic);
+        let is_own = |(_, copy): &(DirIndex, PartitionDir)| {
+            LogSummary::read(&self.host, &copy.path).topic_id == Some(topic)
+        };
         copies.into_iter().filter(is_own).collect()
     }
 }

@@ -76,7 +76,7 @@ fn broken_below(fault: &LogFault, lasts: Duration, free_bytes: u64) -> Option<Lo
         return None;
     };
     (FULL_BELOW_FOR <= lasts && ROOM_BYTES <= free_bytes).then(|| LogFault::Io {
-        doing: "sync",
+        operation: "sync",
         path: path.clone(),
         source: std::io::Error::other("the file system has room, but the storage below it has none"),
     })
@@ -91,7 +91,7 @@ mod tests {
         let full = LogFault::DiskFull { path: "t-0".into() };
         let judged = |seconds, free_bytes| broken_below(&full, Duration::from_secs(seconds), free_bytes);
 
-        assert!(judged(2, ROOM_BYTES).is_some_and(|fault| fault.fails_directory()));
+        assert!(judged(2, ROOM_BYTES).is_some_and(|fault| fault.is_log_dir_failure()));
         assert!(judged(1, ROOM_BYTES).is_none(), "it may pass");
         assert!(judged(60, ROOM_BYTES - 1).is_none(), "it is full");
     }

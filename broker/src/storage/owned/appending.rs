@@ -8,7 +8,9 @@ use broker_core::fetch::Wake;
 use broker_core::offsets::LogEnd;
 use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
 use ids::LeaderEpoch;
-use partition_log::{AppendError, AppendOutcome, AppendRefusal, Appended, LeaderAppend, Origin, SyncNeed};
+use partition_log::{
+    AppendError, AppendInfo, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, SyncAction,
+};
 use wire::batch::Batch;
 
 use super::super::event::Wish;
@@ -40,7 +42,7 @@ impl Owned {
             }
         };
         self.used(shared);
-        let how = LeaderAppend {
+        let how = LeaderAppendParams {
             leader_epoch,
             now: shared.wall(),
             origin: wish.origin,
@@ -60,13 +62,13 @@ impl Owned {
                 };
                 match appended.sync {
                     // Order among the answers of one log is the order of its offsets.
-                    SyncNeed::None | SyncNeed::Background if self.unanswered.is_empty() => {
+                    SyncAction::None | SyncAction::Background if self.unanswered.is_empty() => {
                         self.settle(shared, waits, unanswered);
                     }
                     _ => self.unanswered.push_back(unanswered),
                 }
                 self.write_back(shared);
-                if appended.sync == SyncNeed::Background {
+                if appended.sync == SyncAction::Background {
                     self.sync_in_background(shared);
                 }
             }
@@ -81,10 +83,10 @@ impl Owned {
         }
     }
 
-    fn count(&self, appended: Appended) {
+    fn count(&self, appended: AppendInfo) {
         match appended.outcome {
             AppendOutcome::Written => {
-                let records = appended.last.next().0 - appended.first.0;
+                let records = appended.last_offset.next().0 - appended.first_offset.0;
                 let bytes = u64::from(appended.size_bytes);
                 self.hosted
                     .traffic
@@ -98,16 +100,16 @@ impl Owned {
     fn count_failure(&self, error: &AppendError, batch: &Batch) {
         let traffic = &self.hosted.traffic;
         match error {
-            AppendError::Refused(AppendRefusal::BatchTooLarge { .. }) => {
+            AppendError::Rejected(AppendRefusal::BatchTooLarge { .. }) => {
                 traffic.too_large(batch.header.size() as u64);
             }
-            AppendError::Refused(_) => traffic.produce_failed(),
+            AppendError::Rejected(_) => traffic.produce_failed(),
             AppendError::Fault(_) => traffic.produce_refused(),
         }
     }
 
     fn admits(&self, batch: &Batch, wish: Wish) -> Result<LeaderEpoch, ProduceRefusal> {
-        let is_repeated = || wish.origin == Origin::Client && self.log.repeats(batch);
+        let is_repeated = || wish.origin == AppendOrigin::Client && self.log.is_duplicate(batch);
         match wish.under {
             Some(under) => self.replica.admits_under(under, wish.acks, is_repeated),
             None => self.replica.admits(wish.acks, is_repeated),
@@ -152,7 +154,7 @@ impl Owned {
             acks,
             ticket: (ticket, place),
         } = unanswered;
-        let end = appended.last.next();
+        let end = appended.last_offset.next();
         if acks == Acks::All {
             let waiter = shared.waiter();
             waits.insert(waiter, Told::Producer(Arc::clone(&ticket), place));
@@ -170,11 +172,11 @@ impl Owned {
         }
     }
 
-    fn grew(&mut self, shared: &Shared, waits: &mut Waits, appended: Appended) {
+    fn grew(&mut self, shared: &Shared, waits: &mut Waits, appended: AppendInfo) {
         if appended.outcome != AppendOutcome::Written {
             return;
         }
-        let end = LogEnd(appended.last.next());
+        let end = LogEnd(appended.last_offset.next());
         let effects = self.replica.appended(end, shared.now());
         self.carry_out(shared, waits, effects);
         self.hosted.waits.wake(Wake::Appended);

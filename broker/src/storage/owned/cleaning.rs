@@ -3,7 +3,9 @@
 //! Must not: tell of a fault. The cleaner does, once for each.
 
 use ids::PartitionId;
-use partition_log::{CleanerLimits, Cleaning, CleaningStop, Dirt, LogFault, SyncNeed, Tombstones};
+use partition_log::{
+    CleanableRange, CleanerLimits, CleaningError, CleaningPass, LogFault, SyncAction, TombstonePolicy,
+};
 
 use super::super::cleaning::CleaningStep;
 use super::super::shared::Shared;
@@ -12,22 +14,22 @@ use super::Owned;
 
 impl Owned {
     /// How much there is to clean; nothing where nothing is compacted.
-    pub fn dirt(&mut self, shared: &Shared) -> Option<(PartitionId, Result<Dirt, LogFault>)> {
+    pub fn dirt(&mut self, shared: &Shared) -> Option<(PartitionId, Result<CleanableRange, LogFault>)> {
         if self.is_offline() {
             return None;
         }
         let (id, now) = (self.hosted.id, shared.wall());
         match self.log.prepare_cleaning(now) {
-            Ok(SyncNeed::None) => {}
-            Ok(SyncNeed::Background | SyncNeed::BeforeAnswer) => self.sync_in_background(shared),
+            Ok(SyncAction::None) => {}
+            Ok(SyncAction::Background | SyncAction::BeforeResponse) => self.sync_in_background(shared),
             Err(fault) => return Some((id, Err(fault))),
         }
-        Some((id, self.log.dirt(now, self.tombstones()).transpose()?))
+        Some((id, self.log.cleanable_range(now, self.tombstones()).transpose()?))
     }
 
-    fn tombstones(&self) -> Tombstones {
+    fn tombstones(&self) -> TombstonePolicy {
         let state = &self.replica.assignment().state;
-        Tombstones::with_in_sync(state.isr.len(), state.replicas.len())
+        TombstonePolicy::for_isr(state.isr.len(), state.replicas.len())
     }
 
     /// Whoever asks may have gone: what it would have got is dropped then.
@@ -39,11 +41,11 @@ impl Owned {
             CleaningStep::Replace(mut replacement, reply) => {
                 let (name, topic) = (&self.hosted.name, self.hosted.id.topic);
                 let is_served = !self.is_offline();
-                let replace = || is_served.then(|| self.log.replace(&mut replacement));
+                let replace = || is_served.then(|| self.log.replace_segments(&mut replacement));
                 let replaced = shared.dirs.while_named(name, topic, replace).flatten();
-                drop(reply.send((replacement, replaced.unwrap_or(Err(CleaningStop::CalledOff)))));
+                drop(reply.send((replacement, replaced.unwrap_or(Err(CleaningError::Cancelled)))));
             }
-            CleaningStep::End(cleaning, cleaned) => self.log.cleaned(&cleaning, &cleaned),
+            CleaningStep::End(cleaning, cleaned) => self.log.finish_cleaning(&cleaning, &cleaned),
         }
     }
 
@@ -52,12 +54,12 @@ impl Owned {
         shared: &Shared,
         waits: &mut Waits,
         limits: CleanerLimits,
-    ) -> Result<Option<Cleaning>, LogFault> {
+    ) -> Result<Option<CleaningPass>, LogFault> {
         // Nothing is deleted during a cleaning, and one may follow the other.
         self.retain(shared, waits);
         if self.is_offline() {
             return Ok(None);
         }
-        self.log.begin_cleaning(shared.wall(), self.tombstones(), limits)
+        self.log.start_cleaning(shared.wall(), self.tombstones(), limits)
     }
 }

@@ -50,7 +50,7 @@ impl Owned {
 
     fn effort_of_write(&self, size: usize) -> Effort {
         let owes_something = self.owes_sync || self.awaits_sync() || self.log.recovery_point() < self.noted;
-        match size <= SMALL_BYTES && !owes_something && self.log.is_one_write(size) {
+        match size <= SMALL_BYTES && !owes_something && self.log.is_single_write(size) {
             true => Effort::OneWrite,
             false => Effort::More,
         }

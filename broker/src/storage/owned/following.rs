@@ -9,7 +9,7 @@ use broker_core::fetcher::Outcome;
 use broker_core::offsets::{HighWatermark, LogEnd};
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset};
-use partition_log::{AppendError, FollowerAppended, LogFault, SyncNeed};
+use partition_log::{AppendError, FollowerAppendInfo, LogFault, SyncAction};
 use tracing::{info, warn};
 
 use super::super::follower::{FetchedPart, Work};
@@ -32,7 +32,7 @@ impl Owned {
             .follow(shared, waits, part.work, part.leader_epoch)
             .unwrap_or_else(|fault| {
                 self.faulted(shared, waits, "following failed", &fault);
-                match fault.passes() {
+                match fault.is_retriable() {
                     true => Outcome::NoRoom,
                     false => Outcome::Failed,
                 }
@@ -70,7 +70,7 @@ impl Owned {
                             self.write_back(shared);
                             self.sync_as_needed(appended.sync, shared)?;
                         }
-                        Err(AppendError::Refused(refusal)) => {
+                        Err(AppendError::Rejected(refusal)) => {
                             warn!(partition = %self.hosted.name, %refusal, "fetched batches do not fit");
                             return Ok(Outcome::Refused);
                         }
@@ -88,7 +88,7 @@ impl Owned {
             Work::Truncate(end) => self.truncate(shared, end)?,
             Work::Restart(start) => {
                 self.note_cut(shared, start.0)?;
-                let cut = self.log.restart_at(start.0);
+                let cut = self.log.truncate_fully_and_start_at(start.0);
                 self.replica.wiped(start);
                 self.sync_as_needed(cut?, shared)?;
                 info!(partition = %self.hosted.name, log_start = start.0.0, "begun anew at the leader's log start");
@@ -125,20 +125,20 @@ impl Owned {
         shared: &Shared,
         batches: &Bytes,
         leader_epoch: LeaderEpoch,
-    ) -> Result<FollowerAppended, AppendError> {
+    ) -> Result<FollowerAppendInfo, AppendError> {
         self.settle_recovery_point(shared).map_err(AppendError::Fault)?;
         let epoch = leader_epoch;
         self.log.append_as_follower(batches, epoch, shared.wall())
     }
 
-    fn sync_as_needed(&mut self, need: SyncNeed, shared: &Shared) -> Result<(), LogFault> {
+    fn sync_as_needed(&mut self, need: SyncAction, shared: &Shared) -> Result<(), LogFault> {
         match need {
-            SyncNeed::None => Ok(()),
-            SyncNeed::Background => {
+            SyncAction::None => Ok(()),
+            SyncAction::Background => {
                 self.sync_in_background(shared);
                 Ok(())
             }
-            SyncNeed::BeforeAnswer => self.make_durable(shared),
+            SyncAction::BeforeResponse => self.make_durable(shared),
         }
     }
 

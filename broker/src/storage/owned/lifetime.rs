@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicU64;
 use arc_swap::ArcSwap;
 use broker_core::replica::{Assignment, Replica};
 use ids::{DirectoryId, PartitionId};
-use partition_log::{Log, LogFault, SyncJob, Synced, TopicPartition};
+use partition_log::{Log, LogFault, SyncJob, SyncReceipt, TopicPartition};
 use tracing::{info, warn};
 
 use super::super::dirs::Marks;
@@ -77,7 +77,7 @@ impl Owned {
         let noted = shared
             .dirs
             .written_recovery_point(&hosted.name, dir)
-            .max(log.cleaned_upto());
+            .max(log.first_dirty_offset());
         let mut owned = Owned {
             replica,
             log,
@@ -98,7 +98,7 @@ impl Owned {
         owned.carry_out(shared, waits, effects);
         // Thousands may be opened in one go, and few of them are written to at once.
         owned.save_recovery(shared, waits, &report);
-        owned.put_away(shared, Log::release_opened);
+        owned.put_away(shared, Log::release_after_open);
         Ok(owned)
     }
 
@@ -133,8 +133,8 @@ impl Owned {
         if shared.dirs.has_failed(self.dir) {
             return Ok(None);
         }
-        if self.log.is_in_doubt() {
-            self.log.save_again()?;
+        if self.log.needs_rewrite() {
+            self.log.rewrite_unsynced()?;
         }
         self.log.close()
     }
@@ -143,15 +143,15 @@ impl Owned {
     ///
     /// # Errors
     /// As [`Owned::close`].
-    pub fn close_alone(&mut self, shared: &Shared) -> Result<Option<Synced>, LogFault> {
+    pub fn close_alone(&mut self, shared: &Shared) -> Result<Option<SyncReceipt>, LogFault> {
         let job = self.close(shared)?;
         job.map(|job| job.run()).transpose()
     }
 
     /// The log is closed in order, or could not be. What is written into the checkpoints then.
-    pub fn closed(mut self, shared: &Shared, closed: Result<Option<Synced>, LogFault>) -> Option<Marks> {
+    pub fn closed(mut self, shared: &Shared, closed: Result<Option<SyncReceipt>, LogFault>) -> Option<Marks> {
         match closed {
-            Ok(Some(synced)) => self.log.synced(synced),
+            Ok(Some(synced)) => self.log.finish_sync(synced),
             Ok(None) => {}
             Err(fault) => {
                 self.report(shared, "a log cannot be closed", &fault);
@@ -175,10 +175,10 @@ fn unopened(
     let is_new = shared.partitions.cannot_be_opened(id);
     let next = match fault {
         LogFault::DiskFull { .. } => Some("make room on that disk: it is then opened by itself"),
-        LogFault::Shortage { .. } => {
+        LogFault::Exhausted { .. } => {
             Some("it is opened by itself when this machine has enough descriptors and memory again")
         }
-        LogFault::Damaged { .. } => Some(
+        LogFault::Corrupt { .. } => Some(
             "where another replica is in sync, stop this broker, move the partition's directory away and start it again: \
              it is then fetched from there",
         ),
@@ -189,8 +189,8 @@ fn unopened(
         warn!(partition = %name, why = %fault, next, "a log cannot be opened: its partition is not served here");
     }
     match fault {
-        LogFault::DiskFull { .. } | LogFault::Shortage { .. } => Unopened::NoRoom,
-        LogFault::Io { .. } | LogFault::Damaged { .. } => Unopened::ForGood,
+        LogFault::DiskFull { .. } | LogFault::Exhausted { .. } => Unopened::NoRoom,
+        LogFault::Io { .. } | LogFault::Corrupt { .. } => Unopened::ForGood,
     }
 }
 

@@ -1,7 +1,7 @@
 //! A partition whose log goes on in another log directory. Its role stays what it is, and nobody outside notices.
 
 use ids::Offset;
-use partition_log::{LogCopy, LogFault};
+use partition_log::{FutureLog, LogFault};
 
 use super::super::moves::{LastStep, Move};
 use super::super::shared::{Doomed, Shared};
@@ -27,13 +27,13 @@ impl Owned {
         drop(reply.send((copy, moved)));
     }
 
-    fn go_on_in(&mut self, shared: &Shared, wish: &Move, copy: &mut LogCopy) -> Result<bool, LogFault> {
+    fn go_on_in(&mut self, shared: &Shared, wish: &Move, copy: &mut FutureLog) -> Result<bool, LogFault> {
         let Some(whole) = self.log.complete_copy(copy, self.hosted.id.topic)? else {
             return Ok(false);
         };
         let (from, mut left) = (self.dir, None);
         let path = wish.copy.path.with_file_name(self.hosted.name.to_string());
-        self.log.go_on_in(whole, &path, || {
+        self.log.switch_to_future(whole, &path, || {
             left = Some(shared.dirs.exchange(self.hosted.id, from, wish.to, &wish.copy)?);
             Ok(())
         })?;

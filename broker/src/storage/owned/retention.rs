@@ -28,7 +28,7 @@ impl Owned {
         if self.log.config().cleanup == CleanupPolicy::Compact {
             return Err(DeletionFailure::NotByPolicy);
         }
-        if let Err(error) = self.log.raise_log_start(start.0) {
+        if let Err(error) = self.log.increment_log_start(start.0) {
             self.log_start_stays(shared, waits, &error);
             return Err(DeletionFailure::Fault);
         }

@@ -32,7 +32,7 @@ impl Owned {
             self.sync_and_answer(shared, waits);
             self.give_up_answers(shared, waits);
         }
-        self.log.configure(configs.get(shared, assignment.partition));
+        self.log.update_config(configs.get(shared, assignment.partition));
         // What the controller was told of an earlier move may come late.
         shared
             .dirs
@@ -44,7 +44,7 @@ impl Owned {
 
     /// Something else is configured for the log from now on.
     pub fn configure(&mut self, shared: &Shared, configs: &mut LogConfigs<'_>) {
-        self.log.configure(configs.get(shared, self.hosted.id));
+        self.log.update_config(configs.get(shared, self.hosted.id));
     }
 
     /// A follower fetched here.
@@ -90,7 +90,7 @@ impl Owned {
             self.carry_out(shared, waits, effects);
         }
         self.publish_producers(shared);
-        if !self.files_are_open && self.log.holds_files() {
+        if !self.files_are_open && self.log.has_open_files() {
             // Somebody read.
             self.used(shared);
         }

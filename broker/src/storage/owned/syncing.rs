@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use ids::Moment;
-use partition_log::{LogFault, OpenReport, Synced};
+use partition_log::{LogFault, OpenReport, SyncReceipt};
 
 use super::super::dirs::Marks;
 use super::super::shared::Shared;
@@ -34,13 +34,13 @@ impl Owned {
     }
 
     fn sync(&mut self, shared: &Shared) -> Result<(), LogFault> {
-        if self.log.is_in_doubt() {
-            return self.log.save_again();
+        if self.log.needs_rewrite() {
+            return self.log.rewrite_unsynced();
         }
         let Some(job) = self.log.sync_job()? else {
             return Ok(());
         };
-        self.log.synced(sync::carry_out(&job, &shared.metrics)?);
+        self.log.finish_sync(sync::carry_out(&job, &shared.metrics)?);
         Ok(())
     }
 
@@ -54,8 +54,8 @@ impl Owned {
     }
 
     pub(super) fn sync_is_owed(&self) -> LogFault {
-        LogFault::Shortage {
-            doing: "write to",
+        LogFault::Exhausted {
+            operation: "write to",
             path: self.log.dir().to_owned(),
             source: std::io::Error::other("what is there is not synced yet"),
         }
@@ -69,7 +69,7 @@ impl Owned {
             .broken_below(self.dir, fault, shared.now().since(since));
         let fault = broken.as_ref().unwrap_or(fault);
         self.report(shared, "a sync failed", fault);
-        if !fault.passes() {
+        if !fault.is_retriable() {
             self.leave_service(shared, waits);
         }
     }
@@ -130,7 +130,7 @@ impl Owned {
 
     /// After an append.
     pub(super) fn write_back(&mut self, shared: &Shared) {
-        if let Some(piece) = self.log.writeback_due() {
+        if let Some(piece) = self.log.next_writeback() {
             shared.syncs.write_back(self.dir, piece);
         }
     }
@@ -154,19 +154,19 @@ impl Owned {
             Err(fault) => {
                 self.report(shared, "nothing can be synced", &fault);
                 self.sync_again = Some(shared.now().after(SYNC_AGAIN));
-                self.owes_sync |= self.log.is_in_doubt();
+                self.owes_sync |= self.log.needs_rewrite();
                 false
             }
         }
     }
 
     /// The log was synced, or was not.
-    pub fn synced(&mut self, shared: &Shared, waits: &mut Waits, done: Result<Synced, LogFault>) {
+    pub fn synced(&mut self, shared: &Shared, waits: &mut Waits, done: Result<SyncReceipt, LogFault>) {
         match done {
-            Ok(synced) => self.log.synced(synced),
+            Ok(synced) => self.log.finish_sync(synced),
             Err(fault) => {
                 self.sync_again = Some(shared.now().after(SYNC_AGAIN));
-                self.owes_sync |= self.log.is_in_doubt();
+                self.owes_sync |= self.log.needs_rewrite();
                 self.not_durable(shared, waits, &fault);
             }
         }
@@ -216,7 +216,7 @@ impl Owned {
             recovery_point: self.log.recovery_point(),
             log_start: self.log.log_start(),
             high_watermark: self.log.bounds().high_watermark,
-            cleaned_upto: self.log.cleaned_upto(),
+            cleaned_upto: self.log.first_dirty_offset(),
             cuts,
         })
     }

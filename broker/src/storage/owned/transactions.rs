@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use broker_core::produce::Acks;
-use partition_log::{ActiveProducer, Entrant, Guarded};
+use partition_log::{ActiveProducer, TxnProducer, VerificationStatus};
 use tokio::sync::oneshot;
 
 use super::super::shared::Shared;
@@ -11,10 +11,15 @@ use super::Owned;
 
 impl Owned {
     /// Gives a guard if it leads.
-    pub fn guard(&mut self, shared: &Shared, entrant: Entrant, reply: oneshot::Sender<Guarded>) {
+    pub fn guard(
+        &mut self,
+        shared: &Shared,
+        entrant: TxnProducer,
+        reply: oneshot::Sender<VerificationStatus>,
+    ) {
         if let Ok(under) = self.replica.admits(Acks::Leader, || false) {
             // Whoever asked may have gone.
-            let _ = reply.send(self.log.guard(entrant, under, shared.wall()));
+            let _ = reply.send(self.log.start_verification(entrant, under, shared.wall()));
         }
     }
 
@@ -25,7 +30,11 @@ impl Owned {
 
     /// Tells those who look at metrics.
     pub(super) fn publish_producers(&mut self, shared: &Shared) {
-        let oldest = self.log.open_transactions().next().and_then(|it| it.open_from);
+        let oldest = self
+            .log
+            .open_transactions()
+            .next()
+            .and_then(|it| it.txn_first_offset);
         if self.oldest_open != oldest {
             self.oldest_open = oldest;
             // Not the time of its records, which may be that of events long past.

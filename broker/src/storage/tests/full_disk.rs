@@ -29,7 +29,7 @@ fn led_by_me() -> Arc<Image> {
 
 fn io_fault() -> LogFault {
     LogFault::Io {
-        doing: "append to",
+        operation: "append to",
         path: "/logs/orders-0".into(),
         source: std::io::Error::other("a broken disk"),
     }

@@ -17,7 +17,7 @@ fn assert_was_written(log: &Log, seed: u64) {
     let (view, mut at) = (log.view(), ids::Offset::ZERO);
     while at < log.log_end() {
         let slice = view
-            .read(at, log.log_end(), 1_000_000, FirstBatch::Whole)
+            .read(at, log.log_end(), 1_000_000, FirstBatch::Always)
             .unwrap();
         let bytes = Bytes::from(slice.unwrap().read().unwrap());
         for found in Batches::new(bytes) {

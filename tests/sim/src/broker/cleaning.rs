@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use host::{DiskOp, SimDisk};
 use ids::PartitionId;
-use partition_log::{CleaningStop, LogFault, Progress, Replacement, Tombstones};
+use partition_log::{CleaningError, CleaningProgress, LogFault, SegmentReplacement, TombstonePolicy};
 
 use super::hosted::Hosted;
 use super::{Broker, Later, Round};
@@ -59,9 +59,9 @@ impl Broker {
             }
             let hosted = self.hosted.get_mut(&partition)?;
             let state = &hosted.replica.assignment().state;
-            let tombstones = Tombstones::with_in_sync(state.isr.len(), state.replicas.len());
+            let tombstones = TombstonePolicy::for_isr(state.isr.len(), state.replicas.len());
             let prepared = hosted.log.prepare_cleaning(now);
-            match prepared.and_then(|sync| Ok((sync, hosted.log.begin_cleaning(now, tombstones, limits)?))) {
+            match prepared.and_then(|sync| Ok((sync, hosted.log.start_cleaning(now, tombstones, limits)?))) {
                 Ok((_, Some(cleaning))) => {
                     return Some(Round {
                         partition,
@@ -84,16 +84,18 @@ impl Broker {
     fn clean_on(&mut self, mut round: Round, out: &mut Vec<Output>) -> Option<Round> {
         let partition = round.partition;
         let stepped = match round.written.take() {
-            _ if !self.may_clean(partition) => Err(CleaningStop::CalledOff),
+            _ if !self.may_clean(partition) => Err(CleaningError::Cancelled),
             Some(replacement) => self.replace(partition, replacement, out),
             None => match round.cleaning.advance(&mut |_| ControlFlow::Continue(())) {
-                Ok(Progress::Replace(replacement)) => {
+                Ok(CleaningProgress::Replace(replacement)) => {
                     round.written = Some(replacement);
                     Ok(())
                 }
-                Ok(Progress::Done(cleaned)) => {
+                Ok(CleaningProgress::Done(cleaned)) => {
                     let hosted = self.hosted.get_mut(&partition)?;
-                    hosted.log.cleaned(round.cleaning.wanted(), &cleaned);
+                    hosted
+                        .log
+                        .finish_cleaning(round.cleaning.cancel_token(), &cleaned);
                     out.push(Output::Mark(Mark::LogCleaned));
                     return None;
                 }
@@ -110,23 +112,23 @@ impl Broker {
     fn replace(
         &mut self,
         partition: PartitionId,
-        mut replacement: Replacement,
+        mut replacement: SegmentReplacement,
         out: &mut Vec<Output>,
-    ) -> Result<(), CleaningStop> {
-        let hosted = self.hosted.get_mut(&partition).ok_or(CleaningStop::CalledOff)?;
-        let replaced = hosted.log.replace(&mut replacement);
+    ) -> Result<(), CleaningError> {
+        let hosted = self.hosted.get_mut(&partition).ok_or(CleaningError::Cancelled)?;
+        let replaced = hosted.log.replace_segments(&mut replacement);
         self.tell_what_is_kept(partition, out);
         Ok(replaced?.remove()?)
     }
 
-    fn not_cleaned(&mut self, partition: PartitionId, stop: CleaningStop, out: &mut Vec<Output>) {
+    fn not_cleaned(&mut self, partition: PartitionId, stop: CleaningError, out: &mut Vec<Output>) {
         match stop {
-            CleaningStop::CalledOff | CleaningStop::NoRoom => {}
-            CleaningStop::Fault(LogFault::Damaged { .. }) => {
+            CleaningError::Cancelled | CleaningError::DiskFull => {}
+            CleaningError::Fault(LogFault::Corrupt { .. }) => {
                 let (by, at) = (self.incarnation, self.hosted[&partition].told_below);
                 out.push(Output::Fact(Fact::Damaged { by, partition, at }));
             }
-            CleaningStop::Fault(fault) => self.log_failed(partition, &fault, out),
+            CleaningError::Fault(fault) => self.log_failed(partition, &fault, out),
             other => self.alarm(format!("{partition} is uncleanable: {other}"), out),
         }
     }

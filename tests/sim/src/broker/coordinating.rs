@@ -14,7 +14,7 @@ use broker_core::transaction::{Marked, Notice};
 use ids::{LeaderEpoch, Offset, PartitionId, TopicId};
 use metadata::delta::Delta;
 use metadata::image::Image;
-use partition_log::{AppendError, AppendRefusal, InTransaction, LeaderAppend, Origin};
+use partition_log::{AppendError, AppendOrigin, AppendRefusal, LeaderAppendParams, TxnAppend};
 use wire::batch::Batch;
 
 use super::post_log::{self, Unread};
@@ -297,7 +297,7 @@ impl Broker {
         at: At,
         (partition, under): (PartitionId, Option<LeaderEpoch>),
         batch: &Batch,
-        transaction: Option<InTransaction>,
+        transaction: Option<TxnAppend>,
         out: &mut Vec<Output>,
     ) -> Result<(Offset, Offset), Unwritten> {
         let hosted = self.hosted.get_mut(&partition).ok_or(Unwritten::Unavailable)?;
@@ -306,28 +306,28 @@ impl Broker {
             None => hosted.replica.admits(Acks::All, || false),
         };
         let epoch = admitted.map_err(coordinator::unappended)?;
-        let append = LeaderAppend {
+        let append = LeaderAppendParams {
             leader_epoch: epoch,
             now: Self::wall(at),
-            origin: Origin::Coordinator,
+            origin: AppendOrigin::Coordinator,
         };
         match hosted.log.append_as_leader(transaction, batch, append) {
             Ok(appended) => {
                 self.sync_as_needed(at, partition, appended.sync, out);
-                let (by, end) = (self.incarnation, appended.last.next());
+                let (by, end) = (self.incarnation, appended.last_offset.next());
                 out.push(Output::Fact(Fact::Appended {
                     by,
                     partition,
                     epoch,
                     end,
                 }));
-                Ok((appended.first, end))
+                Ok((appended.first_offset, end))
             }
-            Err(AppendError::Refused(refusal)) => Err(match refusal {
+            Err(AppendError::Rejected(refusal)) => Err(match refusal {
                 AppendRefusal::StaleProducerEpoch { .. } => Unwritten::StaleProducer,
-                AppendRefusal::StaleCoordinator { .. } => Unwritten::StaleCoordinator,
-                AppendRefusal::TransactionOver { .. } => Unwritten::TransactionOver,
-                AppendRefusal::GuardOutdated => Unwritten::Elsewhere,
+                AppendRefusal::StaleCoordinatorEpoch { .. } => Unwritten::StaleCoordinator,
+                AppendRefusal::TransactionEnded { .. } => Unwritten::TransactionOver,
+                AppendRefusal::StaleGuard => Unwritten::Elsewhere,
                 _ => Unwritten::Impossible,
             }),
             Err(AppendError::Fault(fault)) => {

@@ -51,8 +51,8 @@ impl Dirs {
         }
         // All of them can be used: from here on something is changed.
         for dir in &mut all {
-            dir.log_dir.take_into_use()?;
-            for path in dir.log_dir.unfinished_deletions()? {
+            dir.log_dir.clear_clean_shutdown()?;
+            for path in dir.log_dir.pending_deletions()? {
                 dir.log_dir.remove(&path)?;
             }
         }
@@ -106,7 +106,7 @@ impl Dirs {
     }
 
     pub fn mark_clean(&mut self, place: Place, mark: &CleanShutdown) -> Result<(), LogFault> {
-        self.all[place].log_dir.mark_clean(mark)
+        self.all[place].log_dir.write_clean_shutdown(mark)
     }
 
     /// The partitions that lie on the disks.
@@ -132,7 +132,7 @@ impl Dirs {
         let dir = &mut self.all[place];
         match dir.failed {
             true => Err(LogFault::Io {
-                doing: "use",
+                operation: "use",
                 path: dir.log_dir.path().to_owned(),
                 source: std::io::Error::other("the log directory is offline"),
             }),
@@ -148,7 +148,7 @@ impl Dirs {
         now: WallMs,
     ) -> Result<(Log, OpenReport), LogFault> {
         let dir = self.usable(place)?;
-        let (path, opening) = (dir.log_dir.partition_path(name), dir.log_dir.opening(name));
+        let (path, opening) = (dir.log_dir.partition_path(name), dir.log_dir.open_options(name));
         Log::open(&dir.host, &path, config, opening, now)
     }
 
@@ -161,7 +161,7 @@ impl Dirs {
         now: WallMs,
     ) -> Result<Log, LogFault> {
         let dir = self.usable(place)?;
-        dir.log_dir.forget(name)?;
+        dir.log_dir.remove_from_checkpoints(name)?;
         let path = dir.log_dir.partition_path(name);
         let log = Log::create(&dir.host, &path, config, topic, now)?;
         self.placed.insert(name.clone(), place);
@@ -191,7 +191,7 @@ impl Dirs {
     }
 
     pub fn forget(&mut self, name: &TopicPartition, place: Place) -> Result<(), LogFault> {
-        self.all[place].log_dir.forget(name)
+        self.all[place].log_dir.remove_from_checkpoints(name)
     }
 
     pub fn lower_recovery_point(

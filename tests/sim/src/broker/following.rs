@@ -171,7 +171,7 @@ impl Broker {
     ) -> Result<Outcome, LogFault> {
         self.note_cut(partition, start.0)?;
         let hosted = self.hosted.get_mut(&partition).expect("the caller has it");
-        let cut = hosted.log.restart_at(start.0);
+        let cut = hosted.log.truncate_fully_and_start_at(start.0);
         hosted.replica.wiped(start);
         self.cut_off(partition, out);
         self.sync_as_needed(at, partition, cut?, out);
@@ -212,7 +212,7 @@ impl Broker {
             let epoch = leader_epoch;
             let appended = match hosted.log.append_as_follower(batches, epoch, Self::wall(at)) {
                 Ok(appended) => appended,
-                Err(AppendError::Refused(refusal)) => {
+                Err(AppendError::Rejected(refusal)) => {
                     if matches!(refusal, AppendRefusal::Corrupt { .. }) {
                         out.push(Output::Mark(Mark::RotRefusedByFollower));
                     }

@@ -32,7 +32,7 @@ pub(super) struct Hosted {
 pub fn reach(log: &Log) -> LogEndPosition {
     let end = log.log_end().0;
     LogEndPosition {
-        last_epoch: log.view().epochs().epoch_at(Offset(end - 1)),
+        last_epoch: log.view().epochs().epoch_for_offset(Offset(end - 1)),
         end_offset: end,
     }
 }
@@ -78,7 +78,7 @@ impl Hosted {
         let (view, mut from) = (self.log.view(), self.log.log_start());
         let (mut batches, mut is_whole) = (Vec::new(), true);
         loop {
-            let read = view.read(from, self.log.log_end(), u32::MAX, FirstBatch::Whole);
+            let read = view.read(from, self.log.log_end(), u32::MAX, FirstBatch::Always);
             let bytes = match read.map(|slice| slice.map(|slice| slice.read())) {
                 Ok(None) => return (batches, is_whole),
                 Ok(Some(Ok(bytes))) => bytes,
@@ -96,7 +96,7 @@ impl Hosted {
 
     pub fn publish(&mut self, to: HighWatermark) {
         let watermark = to.0;
-        let last_stable = self.log.last_stable_below(watermark);
+        let last_stable = self.log.last_stable_offset(watermark);
         self.log.publish(watermark, last_stable);
     }
 
@@ -105,10 +105,10 @@ impl Hosted {
         let (view, mut news) = (self.log.view(), News::default());
         loop {
             let from = self.told_below.max(self.log.log_start());
-            let read = view.read(from, watermark, u32::MAX, FirstBatch::Whole);
+            let read = view.read(from, watermark, u32::MAX, FirstBatch::Always);
             let bytes = match read.map(|slice| slice.map(|slice| slice.read())) {
                 Ok(Some(Ok(bytes))) => bytes,
-                Err(ReadError::Fault(LogFault::Damaged { .. })) => {
+                Err(ReadError::Fault(LogFault::Corrupt { .. })) => {
                     news.unreadable = Some(from);
                     return news;
                 }

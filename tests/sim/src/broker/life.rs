@@ -156,7 +156,7 @@ impl Broker {
             }
             if let Some(job) = hosted.log.close()? {
                 let synced = job.run()?;
-                hosted.log.synced(synced);
+                hosted.log.finish_sync(synced);
             }
         }
         // The checkpoints tell of logs that were not opened, too.
@@ -200,18 +200,18 @@ impl Broker {
         };
         let points = of(Log::recovery_point);
         let starts = of(Log::log_start);
-        let cleaned = of(Log::cleaned_upto);
+        let cleaned = of(Log::first_dirty_offset);
         let marks = of(|log| log.bounds().high_watermark);
         self.dirs.write(place, LogDir::write_recovery_points, &points)?;
         self.dirs.write(place, LogDir::write_log_starts, &starts)?;
-        self.dirs.write(place, LogDir::write_cleaned, &cleaned)?;
+        self.dirs.write(place, LogDir::write_cleaner_offsets, &cleaned)?;
         self.dirs.write(place, LogDir::write_high_watermarks, &marks)
     }
 
     /// A disk would not do something. A full one is no failure; with any other fault its directory is out of service.
     pub(super) fn disk_failed(&mut self, place: Place, fault: &LogFault, out: &mut Vec<Output>) {
         match fault {
-            LogFault::DiskFull { .. } | LogFault::Shortage { .. } => {
+            LogFault::DiskFull { .. } | LogFault::Exhausted { .. } => {
                 out.push(Output::Mark(Mark::DiskFull));
                 self.full.insert(place);
             }
@@ -223,7 +223,7 @@ impl Broker {
                     self.failed.push(place);
                 }
             }
-            LogFault::Damaged { .. } => self.alarm(format!("damage where none was done: {fault}"), out),
+            LogFault::Corrupt { .. } => self.alarm(format!("damage where none was done: {fault}"), out),
         }
     }
 

@@ -48,7 +48,8 @@ use ids::{
 use metadata::image::Image;
 use metadata::testimony::WitnessReport;
 use partition_log::{
-    CleanerLimits, Cleaning, DirOwner, Guard, LogConfig, LogDirError, Replacement, SyncJob, TopicPartition,
+    CleanerLimits, CleaningPass, DirOwner, LogConfig, LogDirError, SegmentReplacement, SyncJob,
+    TopicPartition, VerificationGuard,
 };
 
 use self::dirs::Dirs;
@@ -101,7 +102,7 @@ enum Later {
     /// A lane takes in an image.
     Lane(usize, Arc<Image>),
     /// A produced batch reaches the log.
-    Produce(Place, Option<Guard>),
+    Produce(Place, Option<VerificationGuard>),
     /// Fetched batches, or a truncation, reach the log.
     Follow(Work),
     /// A log is synced.
@@ -189,9 +190,9 @@ pub struct Broker {
 /// A cleaning that is on its way.
 struct Round {
     partition: PartitionId,
-    cleaning: Cleaning,
+    cleaning: CleaningPass,
     /// What it has written, and the log does not have yet.
-    written: Option<Replacement>,
+    written: Option<SegmentReplacement>,
 }
 
 impl Broker {

@@ -10,7 +10,7 @@ use broker_core::offsets::{HighWatermark, LogEnd, LogFacts, LogStart};
 use broker_core::replica::{Assignment, Effect, Proposal, Replica, Role};
 use ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
-use partition_log::{Log, LogConfig, LogDir, LogFault, SyncJob, SyncNeed, TopicPartition};
+use partition_log::{Log, LogConfig, LogDir, LogFault, SyncAction, SyncJob, TopicPartition};
 
 use super::dirs::Place;
 use super::hosted::{Hosted, News};
@@ -59,7 +59,7 @@ impl Broker {
             let config = setup::log_config(&self.config, image, &hosted.name.topic);
             if hosted.log.config() != &config {
                 out.push(Output::Mark(Mark::LogConfigured));
-                hosted.log.configure(config);
+                hosted.log.update_config(config);
             }
         }
     }
@@ -128,7 +128,7 @@ impl Broker {
             if lanes::stray(image, &name.topic, index, self.config.me).is_some() {
                 out.push(Output::Mark(Mark::StrayFound));
                 let place = self.dirs.holding(&name).expect("it was found there");
-                if let Err(fault) = self.dirs.take_name(&name, LogDir::set_aside_as_stray) {
+                if let Err(fault) = self.dirs.take_name(&name, LogDir::rename_to_stray) {
                     self.disk_failed(place, &fault, out);
                 }
             }
@@ -149,10 +149,10 @@ impl Broker {
             self.dirs.take_name(name, LogDir::delete_partition)?;
         } else if let Some(place) = self.dirs.holding(name) {
             let (log, report) = self.dirs.open_log(name, place, config.clone(), wall)?;
-            if report.tail_cut.is_some() {
+            if report.truncated_tail.is_some() {
                 out.push(Output::Mark(Mark::TailLost));
             }
-            let found = log.topic();
+            let found = log.topic_id();
             match names::lies_there(found, log.log_end().0 == 0, topic) {
                 Lies::Own => {
                     // What is appended to a log that lost its tail is not durable yet.
@@ -167,7 +167,7 @@ impl Broker {
                 }
                 Lies::Other => {
                     drop(log);
-                    self.dirs.take_name(name, LogDir::set_aside_as_stray)?;
+                    self.dirs.take_name(name, LogDir::rename_to_stray)?;
                 }
             }
         }
@@ -246,7 +246,7 @@ impl Broker {
                 Effect::LogStartMoved { to } => {
                     if let Some(hosted) = self.hosted.get_mut(&partition) {
                         // The replica raises it at most to the watermark; then only the disk can object.
-                        let _ = hosted.log.raise_log_start(to.0);
+                        let _ = hosted.log.increment_log_start(to.0);
                     }
                 }
                 Effect::ProposeIsr(proposal) => {
@@ -273,7 +273,7 @@ impl Broker {
         let Some(hosted) = self.hosted.get_mut(&partition) else {
             return;
         };
-        hosted.log.begin_epoch(epoch);
+        hosted.log.assign_epoch_start(epoch);
         let by = self.incarnation;
         out.push(Output::Fact(Fact::LeadershipBegan {
             by,
@@ -388,13 +388,13 @@ impl Broker {
         &mut self,
         at: At,
         partition: PartitionId,
-        need: SyncNeed,
+        need: SyncAction,
         out: &mut Vec<Output>,
     ) {
         match need {
-            SyncNeed::None => {}
-            SyncNeed::Background => self.sync_soon(at, partition, out),
-            SyncNeed::BeforeAnswer => self.sync_now(at, partition, out),
+            SyncAction::None => {}
+            SyncAction::Background => self.sync_soon(at, partition, out),
+            SyncAction::BeforeResponse => self.sync_now(at, partition, out),
         }
     }
 
@@ -427,7 +427,7 @@ impl Broker {
         match job.run() {
             Ok(synced) => {
                 if let Some(hosted) = self.hosted.get_mut(&partition) {
-                    hosted.log.synced(synced);
+                    hosted.log.finish_sync(synced);
                 }
             }
             Err(fault) => self.not_synced(at, partition, &fault, out),

@@ -8,7 +8,7 @@ use broker_core::shard::WriteId;
 use broker_core::transaction::{Decision, Marker, Version};
 use bytes::Bytes;
 use ids::{PartitionId, PartitionIndex, ProducerId};
-use partition_log::{Epochs, FirstBatch, Guard, InTransaction, LogFault, ReadError};
+use partition_log::{EpochPolicy, FirstBatch, LogFault, ReadError, TxnAppend, VerificationGuard};
 use wire::batch::{Batch, BatchBuilder, Batches, ProducerState};
 use wire::codec::Codec;
 
@@ -20,14 +20,14 @@ use crate::fact::OffsetKey;
 /// A decompressed batch of this simulation is far smaller.
 const BODY_BYTES_MAX: usize = 1 << 20;
 
-pub(super) fn epochs(version: Version) -> Epochs {
+pub(super) fn epochs(version: Version) -> EpochPolicy {
     match version {
-        Version::Zero | Version::One => Epochs::Kept,
-        Version::Two => Epochs::Bumped,
+        Version::Zero | Version::One => EpochPolicy::Kept,
+        Version::Two => EpochPolicy::Bumped,
     }
 }
 
-pub(super) fn of_marker(marker: Marker, wall_ms: i64) -> (Batch, InTransaction) {
+pub(super) fn of_marker(marker: Marker, wall_ms: i64) -> (Batch, TxnAppend) {
     let written = wire::batch::EndTxnMarker {
         producer_id: marker.producer.id.0,
         producer_epoch: marker.producer.epoch,
@@ -36,7 +36,7 @@ pub(super) fn of_marker(marker: Marker, wall_ms: i64) -> (Batch, InTransaction) 
     };
     (
         written.to_batch(wall_ms),
-        InTransaction::Marker(epochs(marker.version)),
+        TxnAppend::Marker(epochs(marker.version)),
     )
 }
 
@@ -59,7 +59,9 @@ fn built(run: &[(WriteId, Entry)], wall_ms: i64) -> Built {
                     epoch: staging.producer.epoch,
                     base_sequence: 0,
                 });
-                transaction = staging.guard.map(|guard| InTransaction::Records(Guard(guard.0)));
+                transaction = staging
+                    .guard
+                    .map(|guard| TxnAppend::Records(VerificationGuard(guard.0)));
                 records
             }
             Entry::Marker(marker) => {
@@ -131,7 +133,7 @@ pub(super) fn read(hosted: &Hosted, kind: Kind, settings: Settings) -> Result<Lo
     });
     let (mut shard, mut from) = (Shard::new(kind, settings), bounds.log_start);
     while from < end {
-        let slice = view.read(from, end, u32::MAX, FirstBatch::Whole);
+        let slice = view.read(from, end, u32::MAX, FirstBatch::Always);
         let slice = match slice {
             Err(ReadError::Fault(LogFault::Io { .. })) => return Err(Unread::Disk),
             Err(_) => return Err(Unread::Damaged),

@@ -9,7 +9,7 @@ use broker_core::produce::WaiterId;
 use broker_core::shard::{ReplyId, WriteId};
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
-use partition_log::InTransaction;
+use partition_log::TxnAppend;
 use wire::batch::Batch;
 
 use super::waits::Place;
@@ -88,7 +88,7 @@ pub(super) struct Following {
 /// A batch of whole writes on its way to the log.
 pub(super) struct Built {
     pub batch: Batch,
-    pub transaction: Option<InTransaction>,
+    pub transaction: Option<TxnAppend>,
     pub writes: Vec<WriteId>,
     /// Committed offsets among its records: which record, of what, and the commit's own name.
     pub offsets: Vec<(i64, OffsetKey, String)>,

@@ -10,8 +10,8 @@ use broker_core::pipeline::{Effect, Ending, Event, Kind, Limits, Overlap, Pipeli
 use broker_core::produce::{Acks, Pending, ProduceRefusal, Verdict, WaitOutcome, WaiterId};
 use ids::{Moment, Offset, PartitionId};
 use partition_log::{
-    AppendError, AppendOutcome, AppendRefusal, Guard, InTransaction, LeaderAppend, Origin,
-    ProduceVersionLimits, check_payload,
+    AppendError, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, ProduceVersionLimits,
+    TxnAppend, VerificationGuard, check_payload,
 };
 
 use super::posts::{Asked, Asker};
@@ -289,7 +289,13 @@ impl Broker {
     }
 
     /// The batch of a Produce reaches the log.
-    pub(super) fn append(&mut self, at: At, place: Place, guard: Option<Guard>, out: &mut Vec<Output>) {
+    pub(super) fn append(
+        &mut self,
+        at: At,
+        place: Place,
+        guard: Option<VerificationGuard>,
+        out: &mut Vec<Output>,
+    ) {
         let Some(connection) = self.connections.get(&place.connection) else {
             return;
         };
@@ -304,28 +310,31 @@ impl Broker {
             Ok(batch) => batch,
             Err(refusal) => return self.refuse(at, place, ClientError::Refused(refusal.to_string()), out),
         };
-        let leader_epoch = match hosted.replica.admits(Acks::All, || hosted.log.repeats(&batch)) {
+        let leader_epoch = match hosted
+            .replica
+            .admits(Acks::All, || hosted.log.is_duplicate(&batch))
+        {
             Ok(epoch) => epoch,
             Err(refusal) => return self.refuse(at, place, not_admitted(&refusal, out), out),
         };
-        let append = LeaderAppend {
+        let append = LeaderAppendParams {
             leader_epoch,
             now: Self::wall(at),
-            origin: Origin::Client,
+            origin: AppendOrigin::Client,
         };
         let appended = match hosted
             .log
-            .append_as_leader(guard.map(InTransaction::Records), &batch, append)
+            .append_as_leader(guard.map(TxnAppend::Records), &batch, append)
         {
             Ok(appended) => appended,
-            Err(AppendError::Refused(AppendRefusal::OutOfOrderSequence { .. })) => {
+            Err(AppendError::Rejected(AppendRefusal::OutOfOrderSequence { .. })) => {
                 out.push(Output::Mark(Mark::SequenceRefused));
                 return self.refuse(at, place, ClientError::OutOfOrderSequence, out);
             }
-            Err(AppendError::Refused(AppendRefusal::GuardOutdated)) => {
+            Err(AppendError::Rejected(AppendRefusal::StaleGuard)) => {
                 return self.refuse(at, place, ClientError::NotLeader, out);
             }
-            Err(AppendError::Refused(refusal)) => {
+            Err(AppendError::Rejected(refusal)) => {
                 return self.refuse(at, place, ClientError::Refused(refusal.to_string()), out);
             }
             Err(AppendError::Fault(fault)) => {
@@ -333,7 +342,7 @@ impl Broker {
                 return self.refuse(at, place, ClientError::TryAgain("the disk"), out);
             }
         };
-        let required = appended.last.next();
+        let required = appended.last_offset.next();
         match appended.outcome {
             AppendOutcome::Duplicate => out.push(Output::Mark(Mark::DuplicateRecognised)),
             AppendOutcome::Written => {
@@ -347,7 +356,7 @@ impl Broker {
             }
         }
         self.sync_as_needed(at, partition, appended.sync, out);
-        let first = appended.first;
+        let first = appended.first_offset;
         self.await_replicas(at, place, partition, (first, required), appended.outcome, out);
     }
 

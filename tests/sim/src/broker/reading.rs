@@ -157,7 +157,9 @@ impl Broker {
         let view = hosted.log.view();
         let slice = slice(&view, offset, upto);
         let aborted = match &slice {
-            Some(slice) if isolation == Isolation::ReadCommitted => view.aborted_in(slice, offset, upto),
+            Some(slice) if isolation == Isolation::ReadCommitted => {
+                view.aborted_in_slice(slice, offset, upto)
+            }
             _ => Ok(Vec::new()),
         };
         let batches = read(slice);
@@ -240,7 +242,7 @@ impl Broker {
 
 /// Whole batches, at least one; a read that fails gives none, and is tried again.
 fn slice(view: &partition_log::ReadView, from: Offset, upto: Offset) -> Option<FileSlice> {
-    view.read(from, upto, PARTITION_BYTES_MAX, FirstBatch::Whole)
+    view.read(from, upto, PARTITION_BYTES_MAX, FirstBatch::Always)
         .ok()?
 }
 

@@ -12,7 +12,7 @@ use broker_core::transaction::{
     self, Add, Adding, Answer, Marked, Marker, Marking, Refusal, TopicPartition, Version,
 };
 use ids::{LeaderEpoch, PartitionId, PartitionIndex, ProducerId};
-use partition_log::{Entrant, Guard, Guarded, ProducerEpoch};
+use partition_log::{ProducerEpoch, TxnProducer, VerificationGuard, VerificationStatus};
 
 use super::posts::{Asked, Asker};
 use super::waits::{Errand, Place};
@@ -37,23 +37,23 @@ impl Broker {
         out: &mut Vec<Output>,
     ) {
         let image = Arc::clone(self.image());
-        let entrant = Entrant {
+        let entrant = TxnProducer {
             producer: ProducerId(writer.producer.id.0),
             epoch: ProducerEpoch(writer.producer.epoch),
             sequence,
-            epochs: post_log::epochs(writer.version),
+            epoch_policy: post_log::epochs(writer.version),
         };
         let guarded = self.hosted.get_mut(&partition).and_then(|hosted| {
             let under = hosted.replica.admits(Acks::Leader, || false).ok()?;
             Some(
                 hosted
                     .log
-                    .guard(entrant, ids::LeaderEpoch(under.0), Self::wall(at)),
+                    .start_verification(entrant, ids::LeaderEpoch(under.0), Self::wall(at)),
             )
         });
-        let guard = match guarded.unwrap_or(Guarded::Settled(Guard::NONE)) {
-            Guarded::Settled(guard) => return self.entered(at, place, guard, out),
-            Guarded::Unverified(guard) => guard,
+        let guard = match guarded.unwrap_or(VerificationStatus::NotRequired(VerificationGuard::NONE)) {
+            VerificationStatus::NotRequired(guard) => return self.entered(at, place, guard, out),
+            VerificationStatus::Required(guard) => guard,
         };
         let coordinator = coordinator::place_of(&image, Kind::Transactions, writer.id.as_str());
         let coordinator = coordinator.and_then(|(_, state)| state.leader);
@@ -78,7 +78,7 @@ impl Broker {
         &mut self,
         at: At,
         place: Place,
-        guard: Guard,
+        guard: VerificationGuard,
         told: Option<Told>,
         out: &mut Vec<Output>,
     ) {
@@ -95,7 +95,7 @@ impl Broker {
         self.end(at, place, ClientAnswer::Produced(Err(why)), out);
     }
 
-    fn entered(&mut self, at: At, place: Place, guard: Guard, out: &mut Vec<Output>) {
+    fn entered(&mut self, at: At, place: Place, guard: VerificationGuard, out: &mut Vec<Output>) {
         let Some(connection) = self.connections.get(&place.connection) else {
             return;
         };
@@ -121,7 +121,7 @@ impl Broker {
         }
     }
 
-    fn stage(&mut self, at: At, place: Place, stage: Stage, guard: Guard, out: &mut Vec<Output>) {
+    fn stage(&mut self, at: At, place: Place, stage: Stage, guard: VerificationGuard, out: &mut Vec<Output>) {
         let offset = CommittedOffset {
             topic: LEDGER.into(),
             topic_id: Some(stage.partition.topic),

@@ -12,7 +12,7 @@ use broker_core::transaction::{TopicPartition, TransactionalId};
 use broker_core::witness::Neighbour;
 use bytes::Bytes;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
-use partition_log::Guard;
+use partition_log::VerificationGuard;
 
 use crate::message::{CallKey, ClientAnswer, ClientRequest, StreamKey};
 
@@ -26,7 +26,7 @@ pub(super) enum Errand {
     /// Of a witness, and when it went out.
     Watch(Neighbour, Duration),
     /// For a request that will write with this guard.
-    Verify(Place, Guard),
+    Verify(Place, VerificationGuard),
     /// For the post of this leadership.
     Mark((PartitionId, LeaderEpoch), TransactionalId, TopicPartition),
 }

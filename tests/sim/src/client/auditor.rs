@@ -119,7 +119,9 @@ impl Auditor {
                 break;
             };
             let header = batch.header;
-            let begun = coming.extract_if(.., |transaction| transaction.first.0 <= header.last_offset());
+            let begun = coming.extract_if(.., |transaction| {
+                transaction.first_offset.0 <= header.last_offset()
+            });
             aborted.extend(begun.map(|transaction| transaction.producer.0));
             if EndTxnMarker::from_batch(&batch).is_some_and(|marker| !marker.committed) {
                 aborted.remove(&header.producer_id);

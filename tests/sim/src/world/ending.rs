@@ -378,7 +378,7 @@ impl World {
         let Some((_, _, log)) = hosted else { return seen };
         let (view, watermark) = (log.view(), log.bounds().high_watermark);
         let mut from = log.log_start();
-        while let Ok(Some(slice)) = view.read(from, watermark, u32::MAX, FirstBatch::Whole) {
+        while let Ok(Some(slice)) = view.read(from, watermark, u32::MAX, FirstBatch::Always) {
             let Ok(bytes) = slice.read() else { break };
             let (records, next) = client::records(partition, Offset(from.0), bytes.into());
             if next.0 == from.0 {

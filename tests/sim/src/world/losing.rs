@@ -121,7 +121,10 @@ impl World {
         let bytes = |broker: &BrokerId, id| {
             let log = self.log_of(*broker, id)?;
             let (view, mut from, mut all) = (log.view(), log.log_start(), Vec::new());
-            while let Some(slice) = view.read(from, log.log_end(), u32::MAX, FirstBatch::Whole).ok()? {
+            while let Some(slice) = view
+                .read(from, log.log_end(), u32::MAX, FirstBatch::Always)
+                .ok()?
+            {
                 let read = slice.read().ok()?;
                 all.extend_from_slice(&read);
                 from.0 = crate::client::records(id, ids::Offset(from.0), read.into()).1.0;
