@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::lifecycle::CleanStop;
-use broker_core::offsets::{HighWatermark, LogEnd, LogFacts, LogStart};
+use broker_core::lifecycle::CleanShutdownMarker;
+use broker_core::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
 use broker_core::shard::TopicName;
-use broker_core::transaction::{Decision, Guard, Marker, TopicPartition, Version};
+use broker_core::transaction::{TopicPartition, TransactionVersion, TxnMarker, TxnResult, VerificationToken};
 use ids::BrokerEpoch;
 use partition_log::{CleanShutdown, EpochPolicy, LogBounds, TxnAppend};
 use wire::batch::Batch;
 
 /// What the core must know of a log.
-pub fn facts(bounds: LogBounds) -> LogFacts {
-    LogFacts::recovered(
+pub fn facts(bounds: LogBounds) -> LogOffsets {
+    LogOffsets::recovered(
         LogStart(bounds.log_start),
         LogEnd(bounds.log_end),
         HighWatermark(bounds.high_watermark),
@@ -20,15 +20,15 @@ pub fn facts(bounds: LogBounds) -> LogFacts {
 }
 
 /// The mark of an orderly stop as the core has it; nothing where it does not say whose it is.
-pub fn clean_stop_to_core(mark: &CleanShutdown) -> Option<CleanStop> {
-    Some(CleanStop {
+pub fn clean_stop_to_core(mark: &CleanShutdown) -> Option<CleanShutdownMarker> {
+    Some(CleanShutdownMarker {
         epoch: BrokerEpoch(mark.broker_epoch?),
         unserved: mark.unserved.clone(),
     })
 }
 
 /// The mark of an orderly stop as the log has it.
-pub fn clean_stop_to_log(stop: &CleanStop) -> CleanShutdown {
+pub fn clean_stop_to_log(stop: &CleanShutdownMarker) -> CleanShutdown {
     CleanShutdown {
         broker_epoch: Some(stop.epoch.0),
         unserved: stop.unserved.clone(),
@@ -36,24 +36,24 @@ pub fn clean_stop_to_log(stop: &CleanStop) -> CleanShutdown {
 }
 
 /// What a transaction version means to a log.
-pub fn epochs(version: Version) -> EpochPolicy {
+pub fn epochs(version: TransactionVersion) -> EpochPolicy {
     match version {
-        Version::Zero | Version::One => EpochPolicy::Kept,
-        Version::Two => EpochPolicy::Bumped,
+        TransactionVersion::Zero | TransactionVersion::One => EpochPolicy::Kept,
+        TransactionVersion::Two => EpochPolicy::Bumped,
     }
 }
 
 /// Records with a guard, as the log takes them.
-pub fn guarded(guard: Guard) -> TxnAppend {
+pub fn guarded(guard: VerificationToken) -> TxnAppend {
     TxnAppend::Records(partition_log::VerificationGuard(guard.0))
 }
 
 /// A marker as the log takes it, with this time in ms since 1970.
-pub fn marker_to_log(marker: Marker, wall_ms: i64) -> (Batch, TxnAppend) {
+pub fn marker_to_log(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend) {
     let written = wire::batch::EndTxnMarker {
         producer_id: marker.producer.id.0,
         producer_epoch: marker.producer.epoch,
-        committed: marker.decision == Decision::Commit,
+        committed: marker.txn_result == TxnResult::Commit,
         coordinator_epoch: marker.coordinator_epoch.0,
     };
     (

@@ -2,14 +2,14 @@
 //!
 //! Must not: decide anything else. A handler that needs a code asks here, or names the rule that fixes it.
 
-use broker_core::coordinator::Unanswered;
+use broker_core::coordinator::CoordinatorUnavailable;
 use broker_core::fetch::FetchRefusal;
 use broker_core::group;
 use broker_core::produce::{ProduceRefusal, WaitOutcome};
-use broker_core::replica::DeletionRefusal;
+use broker_core::replica::DeleteRecordsRefusal;
 use broker_core::session::SessionRefusal;
-use broker_core::shard::Unwritten;
-use broker_core::transaction::{self, Version};
+use broker_core::shard::WriteError;
+use broker_core::transaction::{self, TransactionVersion};
 use millrace_proto::v1::{Refusal, RefusalKind};
 use partition_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError};
 use wire::ErrorCode;
@@ -220,7 +220,7 @@ pub fn of_wait(outcome: WaitOutcome) -> ErrorCode {
         WaitOutcome::NotEnoughReplicasAfterAppend => ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND,
         WaitOutcome::NotLeader { .. } => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         WaitOutcome::LogOffline => ErrorCode::KAFKA_STORAGE_ERROR,
-        WaitOutcome::Gone => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+        WaitOutcome::PartitionRemoved => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
         WaitOutcome::TimedOut => ErrorCode::REQUEST_TIMED_OUT,
     }
 }
@@ -228,9 +228,9 @@ pub fn of_wait(outcome: WaitOutcome) -> ErrorCode {
 /// Why no records are deleted (L-27).
 pub fn of_deletion(failure: &DeletionFailure) -> ErrorCode {
     match failure {
-        DeletionFailure::Refused(DeletionRefusal::NotLeader { .. }) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
-        DeletionFailure::Refused(DeletionRefusal::OutOfRange { .. }) => ErrorCode::OFFSET_OUT_OF_RANGE,
-        DeletionFailure::Refused(DeletionRefusal::LogOffline) | DeletionFailure::Fault => {
+        DeletionFailure::Refused(DeleteRecordsRefusal::NotLeader { .. }) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
+        DeletionFailure::Refused(DeleteRecordsRefusal::OutOfRange { .. }) => ErrorCode::OFFSET_OUT_OF_RANGE,
+        DeletionFailure::Refused(DeleteRecordsRefusal::LogOffline) | DeletionFailure::Fault => {
             ErrorCode::KAFKA_STORAGE_ERROR
         }
         DeletionFailure::NotByPolicy => ErrorCode::POLICY_VIOLATION,
@@ -279,17 +279,17 @@ pub fn of_fetch(refusal: &FetchRefusal) -> ErrorCode {
 pub fn of_session(refusal: &SessionRefusal) -> ErrorCode {
     match refusal {
         SessionRefusal::NotFound(_) => ErrorCode::FETCH_SESSION_ID_NOT_FOUND,
-        SessionRefusal::OtherEpoch { .. } => ErrorCode::INVALID_FETCH_SESSION_EPOCH,
-        SessionRefusal::OtherNaming { .. } => ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR,
+        SessionRefusal::InvalidEpoch { .. } => ErrorCode::INVALID_FETCH_SESSION_EPOCH,
+        SessionRefusal::TopicIdError { .. } => ErrorCode::FETCH_SESSION_TOPIC_ID_ERROR,
     }
 }
 
 /// Why a coordinator gives no answer (G-1).
-pub fn of_unanswered(why: Unanswered) -> ErrorCode {
+pub fn of_unanswered(why: CoordinatorUnavailable) -> ErrorCode {
     match why {
-        Unanswered::Elsewhere => ErrorCode::NOT_COORDINATOR,
-        Unanswered::Loading => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
-        Unanswered::Broken => ErrorCode::COORDINATOR_NOT_AVAILABLE,
+        CoordinatorUnavailable::NotCoordinator => ErrorCode::NOT_COORDINATOR,
+        CoordinatorUnavailable::LoadInProgress => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
+        CoordinatorUnavailable::LoadFailed => ErrorCode::COORDINATOR_NOT_AVAILABLE,
     }
 }
 
@@ -304,32 +304,32 @@ pub fn of_group(refusal: group::Refusal) -> ErrorCode {
         R::IllegalGeneration => ErrorCode::ILLEGAL_GENERATION,
         R::RebalanceInProgress => ErrorCode::REBALANCE_IN_PROGRESS,
         R::InconsistentProtocol => ErrorCode::INCONSISTENT_GROUP_PROTOCOL,
-        R::GroupFull => ErrorCode::GROUP_MAX_SIZE_REACHED,
+        R::GroupMaxSizeReached => ErrorCode::GROUP_MAX_SIZE_REACHED,
         R::MemberIdRequired => ErrorCode::MEMBER_ID_REQUIRED,
         R::GroupNotFound => ErrorCode::GROUP_ID_NOT_FOUND,
         R::NonEmptyGroup => ErrorCode::NON_EMPTY_GROUP,
-        R::Subscribed => ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC,
+        R::SubscribedToTopic => ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC,
         R::MetadataTooLarge => ErrorCode::OFFSET_METADATA_TOO_LARGE,
-        R::Unwritten(why) => of_unwritten(why),
+        R::WriteFailed(why) => of_unwritten(why),
     }
 }
 
 /// Why a coordinator's write does not count (G-2, T-33).
-fn of_unwritten(why: Unwritten) -> ErrorCode {
+fn of_unwritten(why: WriteError) -> ErrorCode {
     match why {
-        Unwritten::Unavailable => ErrorCode::COORDINATOR_NOT_AVAILABLE,
-        Unwritten::Elsewhere => ErrorCode::NOT_COORDINATOR,
-        Unwritten::Impossible => ErrorCode::UNKNOWN_SERVER_ERROR,
-        Unwritten::StaleProducer => ErrorCode::INVALID_PRODUCER_EPOCH,
-        Unwritten::StaleCoordinator => ErrorCode::TRANSACTION_COORDINATOR_FENCED,
-        Unwritten::TransactionOver => ErrorCode::INVALID_TXN_STATE,
+        WriteError::NotEnoughReplicas => ErrorCode::COORDINATOR_NOT_AVAILABLE,
+        WriteError::NotLeader => ErrorCode::NOT_COORDINATOR,
+        WriteError::Invalid => ErrorCode::UNKNOWN_SERVER_ERROR,
+        WriteError::ProducerFenced => ErrorCode::INVALID_PRODUCER_EPOCH,
+        WriteError::CoordinatorFenced => ErrorCode::TRANSACTION_COORDINATOR_FENCED,
+        WriteError::InvalidTxnState => ErrorCode::INVALID_TXN_STATE,
     }
 }
 
 /// Why a group's coordinator has not written a marker: who sent it looks for a leader, not for a coordinator (T-28).
 pub fn of_group_marker(refusal: group::Refusal) -> ErrorCode {
     match refusal {
-        group::Refusal::Unwritten(Unwritten::Unavailable | Unwritten::Elsewhere) => {
+        group::Refusal::WriteFailed(WriteError::NotEnoughReplicas | WriteError::NotLeader) => {
             ErrorCode::NOT_LEADER_OR_FOLLOWER
         }
         refusal => of_group(refusal),
@@ -341,13 +341,13 @@ pub fn of_transaction(refusal: transaction::Refusal) -> ErrorCode {
     use transaction::Refusal as R;
     match refusal {
         R::InvalidTimeout => ErrorCode::INVALID_TRANSACTION_TIMEOUT,
-        R::OtherProducerId => ErrorCode::INVALID_PRODUCER_ID_MAPPING,
-        R::Fenced => ErrorCode::PRODUCER_FENCED,
-        R::Concurrent => ErrorCode::CONCURRENT_TRANSACTIONS,
+        R::InvalidProducerIdMapping => ErrorCode::INVALID_PRODUCER_ID_MAPPING,
+        R::ProducerFenced => ErrorCode::PRODUCER_FENCED,
+        R::ConcurrentTransactions => ErrorCode::CONCURRENT_TRANSACTIONS,
         R::InvalidState => ErrorCode::INVALID_TXN_STATE,
         R::NotFound => ErrorCode::TRANSACTIONAL_ID_NOT_FOUND,
         R::NoProducerId => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
-        R::Unwritten(why) => of_unwritten(why),
+        R::WriteFailed(why) => of_unwritten(why),
     }
 }
 
@@ -359,7 +359,7 @@ pub const UNREACHABLE: ErrorCode = ErrorCode::NETWORK_EXCEPTION;
 /// name (BC-110).
 pub fn of_verification(
     code: ErrorCode,
-    version: Version,
+    version: TransactionVersion,
     knows_abortable: bool,
     later: ErrorCode,
 ) -> ErrorCode {
@@ -367,7 +367,7 @@ pub fn of_verification(
         ErrorCode::PRODUCER_FENCED => ErrorCode::INVALID_PRODUCER_EPOCH,
         ErrorCode::TRANSACTION_ABORTABLE if !knows_abortable => ErrorCode::INVALID_TXN_STATE,
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED => ErrorCode::INVALID_TXN_STATE,
-        ErrorCode::CONCURRENT_TRANSACTIONS if version != Version::Two => later,
+        ErrorCode::CONCURRENT_TRANSACTIONS if version != TransactionVersion::Two => later,
         UNREACHABLE
         | ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
         | ErrorCode::COORDINATOR_NOT_AVAILABLE

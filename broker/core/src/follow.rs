@@ -24,23 +24,23 @@ use metadata::image::Image;
 use metadata::record::Record;
 use metadata::replay::{ReplayOutcome, SkipReason};
 
-pub use self::effect::{Effect, Fault};
-pub use self::event::{Event, Lineage, Piece, Place, StreamId};
+pub use self::effect::{Effect, LoaderFault};
+pub use self::event::{ChunkPosition, Event, Lineage, SnapshotChunk, StreamId};
 use crate::mutants::{self, Mutant};
 
 /// After so many idle intervals without progress another controller is tried: each of them brings a no-op at least.
 const IDLE_INTERVALS_MAX: u32 = 3;
 
 /// Streams are opened no more often than this; one that lasted longer is replaced at once.
-const REOPEN_AFTER: Duration = Duration::from_millis(100);
+const REOPEN_BACKOFF: Duration = Duration::from_millis(100);
 
 /// How far the broker follows the metadata.
 #[derive(Clone, Debug)]
-pub struct Follower {
+pub struct MetadataLoader {
     /// `metadata.max.idle.interval.ms`.
     idle_interval: Duration,
     /// Who follows, if its registration must be waited for.
-    process: Option<(BrokerId, IncarnationId)>,
+    incarnation: Option<(BrokerId, IncarnationId)>,
     cluster_id: Option<String>,
     /// Everything that was replayed.
     image: Arc<Image>,
@@ -48,8 +48,8 @@ pub struct Follower {
     published: Arc<Image>,
     /// What had been committed when it was asked for the first time; nothing is published before that is replayed
     /// (R5.51).
-    first_end: Option<MetadataOffset>,
-    stream: Stream,
+    initial_committed_end: Option<MetadataOffset>,
+    stream: StreamState,
     last_stream: StreamId,
     opened_at: Moment,
     /// When the committed metadata last grew, as seen from here.
@@ -63,7 +63,7 @@ pub struct Follower {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Stream {
+enum StreamState {
     /// None; to be opened at that moment.
     None { open_at: Moment },
     /// Asked for; nothing has come yet.
@@ -77,7 +77,7 @@ enum Stream {
     },
 }
 
-impl Follower {
+impl MetadataLoader {
     /// A broker that holds nothing: `cluster_id` is what its disk says. Ask it with [`Event::Tick`] to begin.
     #[must_use]
     pub fn new(
@@ -88,12 +88,12 @@ impl Follower {
     ) -> Self {
         Self {
             idle_interval,
-            process: None,
+            incarnation: None,
             cluster_id,
             image: Arc::default(),
             published: Arc::default(),
-            first_end: None,
-            stream: Stream::None { open_at: now },
+            initial_committed_end: None,
+            stream: StreamState::None { open_at: now },
             last_stream: StreamId(0),
             opened_at: now,
             progress_at: now,
@@ -108,8 +108,8 @@ impl Follower {
     /// The process that follows. Nothing is published to it before the image has its registration (R1.10): an older
     /// image may still call this broker the leader, on the word of a process whose log had more than this one's.
     #[must_use]
-    pub fn of_process(mut self, me: BrokerId, incarnation: IncarnationId) -> Self {
-        self.process = Some((me, incarnation));
+    pub fn with_incarnation(mut self, me: BrokerId, incarnation: IncarnationId) -> Self {
+        self.incarnation = Some((me, incarnation));
         self
     }
 
@@ -135,8 +135,8 @@ impl Follower {
     #[must_use]
     pub fn next_tick(&self) -> Moment {
         match self.stream {
-            Stream::None { open_at } => open_at,
-            Stream::Opening | Stream::Open | Stream::Loading { .. } => self.silent_at(),
+            StreamState::None { open_at } => open_at,
+            StreamState::Opening | StreamState::Open | StreamState::Loading { .. } => self.idle_deadline(),
         }
     }
 
@@ -157,70 +157,73 @@ impl Follower {
         match event {
             Event::Hello {
                 cluster_id, lineage, ..
-            } => self.greeted(cluster_id, lineage, now),
-            Event::Snapshot { piece, .. } => self.loaded(piece, now),
-            Event::Batch { batch, .. } => self.replayed(&batch, now),
+            } => self.on_hello(cluster_id, lineage, now),
+            Event::Snapshot { chunk, .. } => self.on_snapshot_chunk(chunk, now),
+            Event::Batch { batch, .. } => self.on_batch(&batch, now),
             Event::Progress {
                 committed_end,
                 term,
                 active,
                 ..
-            } => self.told(committed_end, term, active, now),
+            } => self.on_progress(committed_end, term, active, now),
             Event::Closed { .. } => {
-                let open_at = now.max(self.opened_at.after(REOPEN_AFTER));
-                self.stream = Stream::None { open_at };
+                let open_at = now.max(self.opened_at.after(REOPEN_BACKOFF));
+                self.stream = StreamState::None { open_at };
                 self.tick(now)
             }
-            Event::LaneApplied { lane, next_offset } => self.lane_applied(lane, next_offset),
+            Event::LaneApplied { lane, next_offset } => self.on_lane_applied(lane, next_offset),
             Event::Tick => self.tick(now),
         }
     }
 
-    fn greeted(&mut self, cluster_id: String, lineage: Lineage, now: Moment) -> Vec<Effect> {
+    fn on_hello(&mut self, cluster_id: String, lineage: Lineage, now: Moment) -> Vec<Effect> {
         let mut effects = Vec::new();
         match &self.cluster_id {
-            Some(held) if *held != cluster_id => {
-                let held = held.clone();
-                return vec![Effect::Stop(Fault::OtherCluster {
-                    held,
+            Some(current) if *current != cluster_id => {
+                let current = current.clone();
+                return vec![Effect::Stop(LoaderFault::ClusterIdMismatch {
+                    expected: current,
                     given: cluster_id,
                 })];
             }
             Some(_) => {}
             None => {
                 self.cluster_id = Some(cluster_id.clone());
-                effects.push(Effect::ClusterKnown(cluster_id));
+                effects.push(Effect::ClusterIdLearned(cluster_id));
             }
         }
-        if self.stream == Stream::Opening {
-            self.stream = Stream::Open;
+        if self.stream == StreamState::Opening {
+            self.stream = StreamState::Open;
         }
         // A controller that answers has the whole time to show that the metadata moves.
         self.progress_at = now;
         if lineage == Lineage::Differs && !self.image.is_empty() {
             effects.push(Effect::LineageDiffers {
-                held: self.image.snapshot_header(),
+                current: self.image.snapshot_header(),
             });
         }
         effects
     }
 
-    fn loaded(&mut self, piece: Piece, now: Moment) -> Vec<Effect> {
+    fn on_snapshot_chunk(&mut self, chunk: SnapshotChunk, now: Moment) -> Vec<Effect> {
         self.progress_at = now;
-        let stream = std::mem::replace(&mut self.stream, Stream::Open);
+        let stream = std::mem::replace(&mut self.stream, StreamState::Open);
         let mut records = match stream {
-            Stream::Loading { header, records } if header == piece.header => records,
-            Stream::Loading { .. } | Stream::Open | Stream::Opening | Stream::None { .. } => Vec::new(),
+            StreamState::Loading { header, records } if header == chunk.header => records,
+            StreamState::Loading { .. }
+            | StreamState::Open
+            | StreamState::Opening
+            | StreamState::None { .. } => Vec::new(),
         };
-        records.extend(piece.records);
-        if piece.place == Place::Inner {
-            self.stream = Stream::Loading {
-                header: piece.header,
+        records.extend(chunk.records);
+        if chunk.position == ChunkPosition::Intermediate {
+            self.stream = StreamState::Loading {
+                header: chunk.header,
                 records,
             };
             return Vec::new();
         }
-        match Image::from_snapshot(piece.header, records) {
+        match Image::from_snapshot(chunk.header, records) {
             Ok(image) => {
                 self.image = Arc::new(image);
                 self.publish()
@@ -229,8 +232,8 @@ impl Follower {
         }
     }
 
-    fn replayed(&mut self, batch: &MetadataBatch, now: Moment) -> Vec<Effect> {
-        if matches!(self.stream, Stream::Loading { .. }) {
+    fn on_batch(&mut self, batch: &MetadataBatch, now: Moment) -> Vec<Effect> {
+        if matches!(self.stream, StreamState::Loading { .. }) {
             return self.reopen(now); // A snapshot that never ended.
         }
         let mut next = Image::clone(&self.image);
@@ -246,7 +249,11 @@ impl Follower {
                 effects
             }
             // It is in a snapshot already.
-            Ok(ReplayOutcome::Skipped(SkipReason::OtherOffset { held, given })) if given < held => Vec::new(),
+            Ok(ReplayOutcome::Skipped(SkipReason::OtherOffset { held: current, given }))
+                if given < current =>
+            {
+                Vec::new()
+            }
             Ok(ReplayOutcome::Skipped(_)) => self.reopen(now),
             Err(fault) => vec![Effect::Stop(fault.into())],
         }
@@ -263,14 +270,14 @@ impl Follower {
         replayed
     }
 
-    fn told(
+    fn on_progress(
         &mut self,
         committed_end: MetadataOffset,
         term: Term,
         active: Option<ControllerId>,
         now: Moment,
     ) -> Vec<Effect> {
-        self.first_end.get_or_insert(committed_end);
+        self.initial_committed_end.get_or_insert(committed_end);
         if self.committed_end < committed_end || self.term < term {
             self.progress_at = now;
         }
@@ -281,16 +288,16 @@ impl Follower {
             && self.active != active
         {
             let before = self.active.replace(other);
-            effects.push(Effect::ActiveIs(other));
-            effects.extend(before.map(|_| Effect::ActiveChanged(other)));
+            effects.push(Effect::ActiveController(other));
+            effects.extend(before.map(|_| Effect::ActiveControllerChanged(other)));
         }
         effects.extend(self.publish());
         effects
     }
 
     /// Whether the image has the registration of the process that follows.
-    fn knows_process(&self) -> bool {
-        self.process.is_none_or(|(me, incarnation)| {
+    fn has_own_registration(&self) -> bool {
+        self.incarnation.is_none_or(|(me, incarnation)| {
             let registered = self.image.brokers.get(&me);
             registered.is_some_and(|broker| broker.incarnation == incarnation)
         })
@@ -298,14 +305,17 @@ impl Follower {
 
     /// Publishes the newest image, unless that is not allowed yet or would go back.
     fn publish(&mut self) -> Vec<Effect> {
-        let caught_up = self.first_end.is_some_and(|end| end <= self.image.next_offset);
-        let loading = matches!(self.stream, Stream::Loading { .. });
-        let (held, next) = (self.published.snapshot_header(), self.image.snapshot_header());
-        if !caught_up || loading || held == next || next.next_offset < held.next_offset {
+        let caught_up = self
+            .initial_committed_end
+            .is_some_and(|end| end <= self.image.next_offset);
+        let loading = matches!(self.stream, StreamState::Loading { .. });
+        let (current, next) = (self.published.snapshot_header(), self.image.snapshot_header());
+        if !caught_up || loading || current == next || next.next_offset < current.next_offset {
             return Vec::new();
         }
-        let knows = self.knows_process() || mutants::is_selected(Mutant::PublishedBeforeRegistration);
-        if self.published.is_empty() && !knows {
+        let is_registered =
+            self.has_own_registration() || mutants::is_selected(Mutant::PublishedBeforeRegistration);
+        if self.published.is_empty() && !is_registered {
             return Vec::new();
         }
         let before = std::mem::replace(&mut self.published, Arc::clone(&self.image));
@@ -319,19 +329,19 @@ impl Follower {
         }]
     }
 
-    fn lane_applied(&mut self, lane: usize, next_offset: MetadataOffset) -> Vec<Effect> {
+    fn on_lane_applied(&mut self, lane: usize, next_offset: MetadataOffset) -> Vec<Effect> {
         assert!(
             next_offset <= self.published.next_offset,
             "only what is published can be applied"
         );
         assert!(self.lanes[lane] <= next_offset, "a lane applies in order");
         self.lanes[lane] = next_offset;
-        let told = if mutants::is_selected(Mutant::AppliedReportedEarly) {
+        let reported = if mutants::is_selected(Mutant::AppliedReportedEarly) {
             self.lanes.iter().max()
         } else {
             self.lanes.iter().min()
         };
-        let applied = *told.expect("there is a lane at least");
+        let applied = *reported.expect("there is a lane at least");
         if applied <= self.applied {
             return Vec::new();
         }
@@ -341,16 +351,18 @@ impl Follower {
 
     fn tick(&mut self, now: Moment) -> Vec<Effect> {
         match self.stream {
-            Stream::None { open_at } if open_at <= now => self.open(now),
-            Stream::None { .. } => Vec::new(),
-            Stream::Opening | Stream::Open | Stream::Loading { .. } if self.silent_at() <= now => {
+            StreamState::None { open_at } if open_at <= now => self.open(now),
+            StreamState::None { .. } => Vec::new(),
+            StreamState::Opening | StreamState::Open | StreamState::Loading { .. }
+                if self.idle_deadline() <= now =>
+            {
                 self.reopen(now)
             }
-            Stream::Opening | Stream::Open | Stream::Loading { .. } => Vec::new(),
+            StreamState::Opening | StreamState::Open | StreamState::Loading { .. } => Vec::new(),
         }
     }
 
-    fn silent_at(&self) -> Moment {
+    fn idle_deadline(&self) -> Moment {
         self.progress_at.after(self.idle_interval * IDLE_INTERVALS_MAX)
     }
 
@@ -364,7 +376,7 @@ impl Follower {
 
     fn open(&mut self, now: Moment) -> Vec<Effect> {
         self.last_stream = StreamId(self.last_stream.0 + 1);
-        self.stream = Stream::Opening;
+        self.stream = StreamState::Opening;
         self.opened_at = now;
         self.progress_at = now;
         vec![Effect::Open {

@@ -14,7 +14,7 @@ use crate::fetch::LeaderHint;
 
 /// How long a Produce may wait for the news that this broker leads. A client learns of a move from whichever broker
 /// hears first; the others follow within a round trip of the controllers.
-pub const HOLD_MAX: Duration = Duration::from_millis(50);
+pub const MAX_PRODUCE_DELAY: Duration = Duration::from_millis(50);
 
 /// Who leads a partition, as the image has it.
 #[must_use]
@@ -39,18 +39,18 @@ pub fn leader_endpoint<'a>(
 
 /// What becomes of a Produce for a partition that this broker does not lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Arrival {
+pub enum ProduceRouting {
     /// Wait for the next image, but not beyond this moment; then ask again.
-    Hold {
+    Delay {
         /// When waiting ends.
         until: Moment,
     },
     /// Refuse, naming who leads.
-    Refuse(LeaderHint),
+    Reject(LeaderHint),
     /// The image has no such partition.
-    Unknown,
+    UnknownPartition,
     /// This broker leads: go on.
-    Lead,
+    Accept,
 }
 
 /// Decides about a Produce that arrived at `arrived`, at the time `now`. It is held only where a move to this broker is
@@ -58,29 +58,29 @@ pub enum Arrival {
 /// A broker that was deposed itself already has the news, and sends the client on at once: `deposed` is the last
 /// leader epoch it led.
 #[must_use]
-pub fn arrival(
+pub fn route_produce(
     image: &Image,
     partition: PartitionId,
     me: BrokerId,
-    deposed: Option<ids::LeaderEpoch>,
+    last_led_epoch: Option<ids::LeaderEpoch>,
     arrived: Moment,
     now: Moment,
-) -> Arrival {
+) -> ProduceRouting {
     let Some(state) = image.partition(partition) else {
-        return Arrival::Unknown;
+        return ProduceRouting::UnknownPartition;
     };
     if state.leader == Some(me) {
-        return Arrival::Lead;
+        return ProduceRouting::Accept;
     }
-    let until = arrived.after(HOLD_MAX);
+    let until = arrived.after(MAX_PRODUCE_DELAY);
     let electable = state.isr.contains(&me) || state.elr.contains(&me);
     // Epochs count leaderships: if ours was the one before this, the move away from us is the news.
-    let knows_better =
-        deposed.is_some_and(|ours| state.leader_epoch <= ours.next() && state.leader.is_some());
-    if electable && !knows_better && now < until {
-        return Arrival::Hold { until };
+    let has_newer_metadata =
+        last_led_epoch.is_some_and(|ours| state.leader_epoch <= ours.next() && state.leader.is_some());
+    if electable && !has_newer_metadata && now < until {
+        return ProduceRouting::Delay { until };
     }
-    Arrival::Refuse(LeaderHint {
+    ProduceRouting::Reject(LeaderHint {
         leader: state.leader,
         epoch: state.leader_epoch,
     })

@@ -12,37 +12,38 @@ use metadata::delta::Delta;
 use metadata::image::{Image, Partition};
 use metadata::record::ConfigResource;
 
-use crate::replica::{Assignment, MinInSync};
+use crate::replica::{MinIsr, ReplicaAssignment};
 
 /// What a lane does with one of its partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Action {
+#[doc(alias = "LocalReplicaChanges")]
+pub enum ReplicaChange {
     /// The topic is gone: stop, and delete the log.
     Delete(PartitionId),
     /// The replica moved to other brokers: stop, and delete the log.
     Stop(PartitionId),
     /// A replica comes to this broker: open its log, or create one, and take up its role.
-    Create(Assignment),
+    Create(ReplicaAssignment),
     /// This broker leads under this epoch from now on.
-    Lead(Assignment),
+    MakeLeader(ReplicaAssignment),
     /// Another broker leads, or nobody, under this epoch from now on.
-    Follow(Assignment),
+    MakeFollower(ReplicaAssignment),
     /// Same leadership; members, peers or the minimum are others.
-    Refresh(Assignment),
+    Update(ReplicaAssignment),
     /// Same assignment; what is configured for its log is not.
-    Configure(PartitionId),
+    Reconfigure(PartitionId),
 }
 
-impl Action {
+impl ReplicaChange {
     /// Which partition it is about.
     #[must_use]
     pub fn partition(&self) -> PartitionId {
         match self {
-            Self::Delete(partition) | Self::Stop(partition) | Self::Configure(partition) => *partition,
+            Self::Delete(partition) | Self::Stop(partition) | Self::Reconfigure(partition) => *partition,
             Self::Create(assignment)
-            | Self::Lead(assignment)
-            | Self::Follow(assignment)
-            | Self::Refresh(assignment) => assignment.partition,
+            | Self::MakeLeader(assignment)
+            | Self::MakeFollower(assignment)
+            | Self::Update(assignment) => assignment.partition,
         }
     }
 
@@ -51,11 +52,11 @@ impl Action {
         match self {
             Self::Delete(_) => 0,
             Self::Stop(_) => 1,
-            Self::Create(assignment) if assignment.is_led_by_me() => 2,
-            Self::Lead(_) => 3,
-            Self::Refresh(_) | Self::Configure(_) => 4,
+            Self::Create(assignment) if assignment.is_local_leader() => 2,
+            Self::MakeLeader(_) => 3,
+            Self::Update(_) | Self::Reconfigure(_) => 4,
             Self::Create(_) => 5,
-            Self::Follow(_) => 6,
+            Self::MakeFollower(_) => 6,
         }
     }
 }
@@ -63,20 +64,25 @@ impl Action {
 /// What leads from `before` to `after` on this broker, one action a partition at most, in the order in which they are
 /// to be carried out. `configured` is this broker's own `min.insync.replicas`.
 #[must_use]
-pub fn plan(before: &Image, after: &Image, me: BrokerId, configured: MinInSync) -> Vec<Action> {
+pub fn replica_changes(
+    before: &Image,
+    after: &Image,
+    me: BrokerId,
+    configured: MinIsr,
+) -> Vec<ReplicaChange> {
     let delta = Delta::between(before, after);
-    let reconfigured = reconfigured(&delta, after, me);
-    let mut touched = touched(&delta, after, me);
+    let reconfigured = reconfigured_partitions(&delta, after, me);
+    let mut touched = changed_partitions(&delta, after, me);
     touched.extend(&reconfigured);
-    let mut actions: Vec<Action> = touched
+    let mut actions: Vec<ReplicaChange> = touched
         .into_iter()
         .filter_map(|partition| {
             let unchanged = || {
                 reconfigured
                     .contains(&partition)
-                    .then_some(Action::Configure(partition))
+                    .then_some(ReplicaChange::Reconfigure(partition))
             };
-            action(before, after, partition, me, configured).or_else(unchanged)
+            change_for(before, after, partition, me, configured).or_else(unchanged)
         })
         .collect();
     actions.sort_by_key(|action| (action.rank(), action.partition()));
@@ -85,7 +91,7 @@ pub fn plan(before: &Image, after: &Image, me: BrokerId, configured: MinInSync) 
 
 /// Everything held here for whose log something else may be configured now: topics act live, and so do the values of
 /// brokers that topics fall back on (R4.20).
-fn reconfigured(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<PartitionId> {
+fn reconfigured_partitions(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<PartitionId> {
     let is_for_all = |resource: &ConfigResource| match resource {
         ConfigResource::ClusterDefault => true,
         ConfigResource::Broker(broker) => *broker == me,
@@ -98,7 +104,7 @@ fn reconfigured(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<Partitio
         ConfigResource::Topic(name) => after.topic_by_name(name),
         _ => None,
     });
-    let held = topics.flat_map(|topic| {
+    let previous = topics.flat_map(|topic| {
         let here = topic
             .partitions
             .iter()
@@ -108,11 +114,11 @@ fn reconfigured(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<Partitio
             index: *index,
         })
     });
-    held.collect()
+    previous.collect()
 }
 
 /// Everything held here before or after that may have changed.
-fn touched(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<PartitionId> {
+fn changed_partitions(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<PartitionId> {
     let mut touched: BTreeSet<PartitionId> = delta.partitions.keys().copied().collect();
     for (topic, gone) in &delta.topics_deleted {
         touched.extend(gone.partitions.keys().map(|index| PartitionId {
@@ -127,53 +133,53 @@ fn touched(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<PartitionId> 
     touched
 }
 
-fn action(
+fn change_for(
     before: &Image,
     after: &Image,
     partition: PartitionId,
     me: BrokerId,
-    configured: MinInSync,
-) -> Option<Action> {
-    let held = Assignment::of(before, partition, me, configured);
-    let Some(now) = Assignment::of(after, partition, me, configured) else {
-        held?;
+    configured: MinIsr,
+) -> Option<ReplicaChange> {
+    let previous = ReplicaAssignment::from_image(before, partition, me, configured);
+    let Some(now) = ReplicaAssignment::from_image(after, partition, me, configured) else {
+        previous?;
         return Some(match after.partition(partition) {
-            Some(_) => Action::Stop(partition),
-            None => Action::Delete(partition),
+            Some(_) => ReplicaChange::Stop(partition),
+            None => ReplicaChange::Delete(partition),
         });
     };
-    let Some(held) = held else {
-        return Some(Action::Create(now));
+    let Some(previous) = previous else {
+        return Some(ReplicaChange::Create(now));
     };
     let leadership = |state: &Partition| (state.leader, state.leader_epoch);
-    if leadership(&held.state) == leadership(&now.state) {
-        return (held != now).then_some(Action::Refresh(now));
+    if leadership(&previous.state) == leadership(&now.state) {
+        return (previous != now).then_some(ReplicaChange::Update(now));
     }
-    Some(if now.is_led_by_me() {
-        Action::Lead(now)
+    Some(if now.is_local_leader() {
+        ReplicaChange::MakeLeader(now)
     } else {
-        Action::Follow(now)
+        ReplicaChange::MakeFollower(now)
     })
 }
 
 /// Why a log on the disk is not this broker's to serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stray {
+pub enum StrayReason {
     /// The cluster has no such partition.
-    Unknown,
+    UnknownPartition,
     /// Other brokers hold it.
-    Elsewhere,
+    NotAssigned,
 }
 
 /// Whether, and why, a log found on the disk under the name of this partition of this topic is one that the first image
 /// does not give to this broker: it is set aside, never deleted (L-22). One of an earlier topic of the name shows when it
 /// is opened.
 #[must_use]
-pub fn stray(image: &Image, topic: &str, index: PartitionIndex, me: BrokerId) -> Option<Stray> {
+pub fn stray_reason(image: &Image, topic: &str, index: PartitionIndex, me: BrokerId) -> Option<StrayReason> {
     let named = image.topic_by_name(topic);
     match named.and_then(|topic| topic.partitions.get(&index)) {
-        None => Some(Stray::Unknown),
-        Some(state) if !state.replicas.contains(&me) => Some(Stray::Elsewhere),
+        None => Some(StrayReason::UnknownPartition),
+        Some(state) if !state.replicas.contains(&me) => Some(StrayReason::NotAssigned),
         Some(_) => None,
     }
 }
@@ -181,7 +187,7 @@ pub fn stray(image: &Image, topic: &str, index: PartitionIndex, me: BrokerId) ->
 /// The lane of a partition, below `lanes`. Partitions of one topic go round the lanes, and topics begin at different
 /// ones, for most clusters have few busy topics with many partitions.
 #[must_use]
-pub fn lane_of(partition: PartitionId, lanes: NonZeroUsize) -> usize {
+pub fn lane_for(partition: PartitionId, lanes: NonZeroUsize) -> usize {
     let folded = partition.topic.0.0 ^ (partition.topic.0.0 >> 64);
     let low = u64::try_from(folded & u128::from(u64::MAX)).expect("64 bits fit");
     let index = u64::try_from(partition.index.0).expect("partition indexes are never negative");

@@ -22,12 +22,12 @@ use std::time::Duration;
 use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment};
 use metadata::image::{Broker, Image};
 
-pub use self::clean_stop::CleanStop;
-pub use self::effect::{Cause, Effect, Fencing};
-pub use self::event::{Event, Heartbeat, HeartbeatAnswer, Refusal, Wish};
-pub use self::search::Presence;
-use self::search::Search;
-use self::session::{Answered, Session};
+pub use self::clean_stop::CleanShutdownMarker;
+pub use self::effect::{Effect, Fencing, StopCause};
+pub use self::event::{BrokerHeartbeat, DesiredState, Event, HeartbeatResult, LifecycleRefusal};
+use self::search::ControllerProbe;
+pub use self::search::ProbeOutcome;
+use self::session::{CompletedRequest, ControllerSession};
 
 /// While catching up, heartbeats ask often whether it is enough (R1.10).
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
@@ -37,19 +37,19 @@ const FIRST_SHUTDOWN_RETRY: Duration = Duration::from_millis(50);
 /// The longest such pause (R1.27).
 const SHUTDOWN_RETRY_MAX: Duration = Duration::from_secs(2);
 /// A controlled shutdown takes no longer than this (R1.27).
-const SHUTDOWN_MAX: Duration = Duration::from_secs(300);
+const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
 /// Controllers that are there may be silent no longer than this: another one leads by then, if it can, and whoever stops a
 /// container kills it after ten seconds.
-const SILENCE_MAX: Duration = Duration::from_secs(6);
+const SHUTDOWN_RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 /// Requests to stop that come so soon after the first are the same one: a launcher that is killed makes the kernel send it
 /// once for each of its threads.
-const SAME_REQUEST: Duration = Duration::from_millis(500);
+const SHUTDOWN_SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 /// An id that is still held is asked for again so soon: a broken stream of the old process frees it (R1.9).
-const DUPLICATE_RETRY: Duration = Duration::from_millis(500);
+const DUPLICATE_REGISTRATION_BACKOFF: Duration = Duration::from_millis(500);
 
 /// Configured times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timing {
+pub struct LifecycleConfig {
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
     /// `broker.session.timeout.ms`. Whoever was not heard for so long is fenced by whichever controller is active, so a
@@ -63,11 +63,11 @@ pub struct Timing {
 
 /// Where a broker is in its life.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Phase {
+pub enum BrokerState {
     /// Asks for its epoch, until this moment.
     Registering {
         /// When it gives up.
-        give_up_at: Moment,
+        deadline: Moment,
     },
     /// Waits until it has applied its own registration.
     CatchingUp(BrokerEpoch),
@@ -82,13 +82,13 @@ pub enum Phase {
         /// This incarnation.
         epoch: BrokerEpoch,
         /// When it stops anyway.
-        give_up_at: Moment,
+        deadline: Moment,
         /// When it stops unless a controller answers before.
-        unheard_at: Moment,
+        response_deadline: Moment,
         /// From when on another request to stop is a second one.
-        again_from: Moment,
+        debounce_until: Moment,
         /// How often it was told "not yet".
-        refused: u32,
+        retries: u32,
     },
     /// It has stopped.
     Stopped,
@@ -96,48 +96,49 @@ pub enum Phase {
 
 /// Whether a broker other than `me` hands its leaderships over, and so waits for what the others have applied.
 #[must_use]
-pub fn other_leaves(image: &Image, me: BrokerId) -> bool {
-    let leaves = |(id, broker): (&BrokerId, &Arc<Broker>)| {
+pub fn is_peer_shutting_down(image: &Image, me: BrokerId) -> bool {
+    let is_shutting_down = |(id, broker): (&BrokerId, &Arc<Broker>)| {
         *id != me && broker.in_controlled_shutdown && !broker.fenced
     };
-    image.brokers.iter().any(leaves)
+    image.brokers.iter().any(is_shutting_down)
 }
 
 /// A broker's life.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lifecycle {
-    timing: Timing,
-    phase: Phase,
-    session: Session,
-    search: Search,
+#[doc(alias = "BrokerLifecycleManager")]
+pub struct BrokerLifecycle {
+    config: LifecycleConfig,
+    phase: BrokerState,
+    session: ControllerSession,
+    probe: ControllerProbe,
     applied: Option<MetadataOffset>,
     /// With the moment of failure while it is not reported.
-    offline: BTreeSet<DirectoryId>,
-    full: BTreeSet<DirectoryId>,
-    unreported: Option<(DirectoryId, Moment)>,
+    offline_directories: BTreeSet<DirectoryId>,
+    full_directories: BTreeSet<DirectoryId>,
+    unreported_failure: Option<(DirectoryId, Moment)>,
 }
 
-impl Lifecycle {
+impl BrokerLifecycle {
     /// A process that starts. Ask it with [`Event::Tick`] to begin.
     #[must_use]
-    pub fn new(timing: Timing, now: Moment) -> Self {
+    pub fn new(config: LifecycleConfig, now: Moment) -> Self {
         Self {
-            phase: Phase::Registering {
-                give_up_at: now.after(timing.registration_timeout),
+            phase: BrokerState::Registering {
+                deadline: now.after(config.registration_timeout),
             },
-            session: Session::new(now),
-            search: Search::default(),
-            timing,
+            session: ControllerSession::new(now),
+            probe: ControllerProbe::default(),
+            config,
             applied: None,
-            offline: BTreeSet::new(),
-            full: BTreeSet::new(),
-            unreported: None,
+            offline_directories: BTreeSet::new(),
+            full_directories: BTreeSet::new(),
+            unreported_failure: None,
         }
     }
 
     /// Where the broker is in its life.
     #[must_use]
-    pub fn phase(&self) -> &Phase {
+    pub fn phase(&self) -> &BrokerState {
         &self.phase
     }
 
@@ -145,283 +146,295 @@ impl Lifecycle {
     #[must_use]
     pub fn epoch(&self) -> Option<BrokerEpoch> {
         match &self.phase {
-            Phase::CatchingUp(epoch)
-            | Phase::Recovering(epoch)
-            | Phase::Unfencing(epoch)
-            | Phase::Running(epoch, _)
-            | Phase::ShuttingDown { epoch, .. } => Some(*epoch),
-            Phase::Registering { .. } | Phase::Stopped => None,
+            BrokerState::CatchingUp(epoch)
+            | BrokerState::Recovering(epoch)
+            | BrokerState::Unfencing(epoch)
+            | BrokerState::Running(epoch, _)
+            | BrokerState::ShuttingDown { epoch, .. } => Some(*epoch),
+            BrokerState::Registering { .. } | BrokerState::Stopped => None,
         }
     }
 
     /// When [`Event::Tick`] is due next.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
-        let give_up_at = match &self.phase {
-            Phase::Stopped => return None,
-            Phase::Registering { give_up_at } => Some(*give_up_at),
-            Phase::ShuttingDown {
-                give_up_at,
-                unheard_at,
+        let deadline = match &self.phase {
+            BrokerState::Stopped => return None,
+            BrokerState::Registering { deadline } => Some(*deadline),
+            BrokerState::ShuttingDown {
+                deadline,
+                response_deadline,
                 ..
-            } => Some(*give_up_at.min(unheard_at)),
-            Phase::CatchingUp(_) | Phase::Recovering(_) | Phase::Unfencing(_) | Phase::Running(..) => None,
+            } => Some(*deadline.min(response_deadline)),
+            BrokerState::CatchingUp(_)
+            | BrokerState::Recovering(_)
+            | BrokerState::Unfencing(_)
+            | BrokerState::Running(..) => None,
         };
         let report_by = self
-            .unreported
-            .map(|(_, failed_at)| failed_at.after(self.timing.directory_failure_timeout));
-        let session = self.session.next_tick(self.timing.heartbeat_interval);
-        let look_at = self.search.next_tick().filter(|_| self.is_lost());
-        let due = [give_up_at, report_by, Some(session), look_at];
+            .unreported_failure
+            .map(|(_, failed_at)| failed_at.after(self.config.directory_failure_timeout));
+        let session = self.session.next_tick(self.config.heartbeat_interval);
+        let probe_at = self.probe.next_tick().filter(|_| self.needs_controller_probe());
+        let due = [deadline, report_by, Some(session), probe_at];
         due.into_iter().flatten().min()
     }
 
     /// Takes in one event.
     #[must_use]
     pub fn step(&mut self, event: Event, now: Moment) -> Vec<Effect> {
-        if self.phase == Phase::Stopped {
+        if self.phase == BrokerState::Stopped {
             return Vec::new();
         }
         let mut effects = match event {
             Event::SessionOpened => {
-                self.search.found();
-                self.session.opened(now);
+                self.probe.reset();
+                self.session.on_opened(now);
                 Vec::new()
             }
             Event::SessionClosed => {
-                self.session.closed(now);
+                self.session.on_closed(now);
                 Vec::new()
             }
-            Event::Moved(active) => self.session.move_to(active, now),
-            Event::OtherIsActive(active) => {
-                self.session.expect_to_be_with(active, now);
+            Event::ControllerMoved(active) => self.session.redirect(active, now),
+            Event::ActiveControllerChanged(active) => {
+                self.session.expect_active(active, now);
                 Vec::new()
             }
-            Event::Registered(epoch) => self.registered(epoch, now),
-            Event::Refused(refusal) => self.refused(refusal, now),
-            Event::HeartbeatAnswered(answer) => self.heartbeat_answered(answer, now),
+            Event::Registered(epoch) => self.on_registered(epoch, now),
+            Event::Rejected(refusal) => self.on_rejected(refusal, now),
+            Event::HeartbeatResponse(response) => self.on_heartbeat_response(response, now),
             Event::Applied(offset) => {
                 self.applied = self.applied.max(Some(offset));
                 Vec::new()
             }
-            Event::OtherLeaves | Event::News => {
-                self.session.ask_at_once(now);
+            Event::PeerShuttingDown | Event::HeartbeatNeeded => {
+                self.session.schedule_immediately(now);
                 Vec::new()
             }
             Event::LogsRecovered => {
-                if let Phase::Recovering(epoch) = self.phase {
-                    self.phase = Phase::Unfencing(epoch);
-                    self.session.ask_at_once(now);
+                if let BrokerState::Recovering(epoch) = self.phase {
+                    self.phase = BrokerState::Unfencing(epoch);
+                    self.session.schedule_immediately(now);
                 }
                 Vec::new()
             }
             Event::DirectoryFailed(directory) => {
-                self.offline.insert(directory);
-                self.unreported.get_or_insert((directory, now));
-                self.session.ask_at_once(now);
+                self.offline_directories.insert(directory);
+                self.unreported_failure.get_or_insert((directory, now));
+                self.session.schedule_immediately(now);
                 Vec::new()
             }
             // Others can lead, and need not wait for this one.
             Event::DirectoriesFull(full) => {
-                self.full = full;
-                self.session.ask_at_once(now);
+                self.full_directories = full;
+                self.session.schedule_immediately(now);
                 Vec::new()
             }
             // Nothing is left that it could serve or hand over: the goodbye moves what it leads at once.
-            Event::EveryDirectoryFailed => self.stop(Cause::EveryDirectoryFailed),
-            Event::ShutdownAsked => self.shutdown_asked(now),
-            Event::LookedForControllers(presence) => self.looked(presence, now),
-            Event::Tick => self.expired(now),
+            Event::EveryDirectoryFailed => self.stop(StopCause::EveryDirectoryFailed),
+            Event::ShutdownRequested => self.on_shutdown_requested(now),
+            Event::ControllersProbed(outcome) => self.on_probe_result(outcome, now),
+            Event::Tick => self.check_deadlines(now),
         };
-        if self.phase != Phase::Stopped {
-            effects.extend(self.ask(now));
+        if self.phase != BrokerState::Stopped {
+            effects.extend(self.maybe_send_request(now));
         }
         effects
     }
 
-    fn looked(&mut self, presence: Presence, now: Moment) -> Vec<Effect> {
+    fn on_probe_result(&mut self, outcome: ProbeOutcome, now: Moment) -> Vec<Effect> {
         // What was seen before there was a session again says nothing.
-        let presence = if self.is_lost() {
-            presence
+        let outcome = if self.needs_controller_probe() {
+            outcome
         } else {
-            Presence::Somebody
+            ProbeOutcome::Reachable
         };
-        match self.search.saw(presence, now) {
-            true => self.stop(Cause::NoControllerAnswers),
+        match self.probe.on_result(outcome, now) {
+            true => self.stop(StopCause::NoControllerAnswers),
             false => Vec::new(),
         }
     }
 
     /// Whether it waits to be let go and has no session for that.
-    fn is_lost(&self) -> bool {
-        matches!(self.phase, Phase::ShuttingDown { .. }) && !self.session.is_open()
+    fn needs_controller_probe(&self) -> bool {
+        matches!(self.phase, BrokerState::ShuttingDown { .. }) && !self.session.is_open()
     }
 
     /// Asks the next question if it is due and there is a session to ask it in.
-    fn ask(&mut self, now: Moment) -> Vec<Effect> {
-        let mut effects = self.session.tend(now, self.timing.heartbeat_interval);
-        if self.is_lost() && self.search.is_due(now) {
-            effects.push(Effect::LookForControllers);
+    fn maybe_send_request(&mut self, now: Moment) -> Vec<Effect> {
+        let mut effects = self.session.poll(now, self.config.heartbeat_interval);
+        if self.needs_controller_probe() && self.probe.start_if_due(now) {
+            effects.push(Effect::ProbeControllers);
         }
         if !self.session.is_due(now) {
             return effects;
         }
-        self.session.asked(now, self.offline.len());
-        let wish = match &self.phase {
-            Phase::Registering { .. } => {
+        self.session.on_request_sent(now, self.offline_directories.len());
+        let desired_state = match &self.phase {
+            BrokerState::Registering { .. } => {
                 effects.push(Effect::Register);
                 return effects;
             }
-            Phase::CatchingUp(_) | Phase::Recovering(_) => Wish::StayFenced,
-            Phase::Unfencing(_) | Phase::Running(..) => Wish::BeUnfenced,
-            Phase::ShuttingDown { .. } => Wish::ShutDown,
-            Phase::Stopped => return effects,
+            BrokerState::CatchingUp(_) | BrokerState::Recovering(_) => DesiredState::StayFenced,
+            BrokerState::Unfencing(_) | BrokerState::Running(..) => DesiredState::BeUnfenced,
+            BrokerState::ShuttingDown { .. } => DesiredState::ShutDown,
+            BrokerState::Stopped => return effects,
         };
-        effects.push(Effect::Heartbeat(Heartbeat {
+        effects.push(Effect::Heartbeat(BrokerHeartbeat {
             epoch: self
                 .epoch()
                 .expect("every phase that sends heartbeats has an epoch"),
             applied_end: self.applied,
-            wish,
-            offline_directories: self.offline.clone(),
-            full_directories: self.full.clone(),
+            desired_state,
+            offline_directories: self.offline_directories.clone(),
+            full_directories: self.full_directories.clone(),
         }));
         effects
     }
 
-    fn registered(&mut self, epoch: BrokerEpoch, now: Moment) -> Vec<Effect> {
-        if matches!(self.phase, Phase::Registering { .. }) && self.session.answered(now).is_some() {
-            self.phase = Phase::CatchingUp(epoch);
+    fn on_registered(&mut self, epoch: BrokerEpoch, now: Moment) -> Vec<Effect> {
+        if matches!(self.phase, BrokerState::Registering { .. }) && self.session.on_response(now).is_some() {
+            self.phase = BrokerState::CatchingUp(epoch);
         }
         Vec::new()
     }
 
-    fn refused(&mut self, refusal: Refusal, now: Moment) -> Vec<Effect> {
-        if self.session.answered(now).is_none() {
+    fn on_rejected(&mut self, refusal: LifecycleRefusal, now: Moment) -> Vec<Effect> {
+        if self.session.on_response(now).is_none() {
             return Vec::new();
         }
-        let again_at = now.after(self.timing.heartbeat_interval);
-        self.session.ask_at(again_at);
+        let next_request_at = now.after(self.config.heartbeat_interval);
+        self.session.schedule_request(next_request_at);
         // One that is not active can let nobody go, so its word is none.
-        if !matches!(refusal, Refusal::NotActive { .. }) {
-            self.heard(again_at);
+        if !matches!(refusal, LifecycleRefusal::NotActive { .. }) {
+            self.extend_response_deadline(next_request_at);
         }
         match refusal {
-            Refusal::NotActive { active } => self.session.move_to(active, now),
-            Refusal::DuplicateRegistration => {
-                self.session.ask_at(now.after(DUPLICATE_RETRY));
+            LifecycleRefusal::NotActive { active } => self.session.redirect(active, now),
+            LifecycleRefusal::DuplicateRegistration => {
+                self.session
+                    .schedule_request(now.after(DUPLICATE_REGISTRATION_BACKOFF));
                 Vec::new()
             }
-            Refusal::StaleBrokerEpoch if matches!(self.phase, Phase::ShuttingDown { .. }) => {
-                self.stop(Cause::Orphaned)
+            LifecycleRefusal::StaleBrokerEpoch if matches!(self.phase, BrokerState::ShuttingDown { .. }) => {
+                self.stop(StopCause::Orphaned)
             }
-            Refusal::StaleBrokerEpoch => vec![Effect::Orphaned],
-            Refusal::Final(reason) if matches!(self.phase, Phase::Registering { .. }) => {
-                self.stop(Cause::RegistrationRefused(reason))
+            LifecycleRefusal::StaleBrokerEpoch => vec![Effect::Orphaned],
+            LifecycleRefusal::Fatal(reason) if matches!(self.phase, BrokerState::Registering { .. }) => {
+                self.stop(StopCause::RegistrationRefused(reason))
             }
-            Refusal::Final(_) | Refusal::Unexpected => Vec::new(),
+            LifecycleRefusal::Fatal(_) | LifecycleRefusal::Unexpected => Vec::new(),
         }
     }
 
-    fn heartbeat_answered(&mut self, answer: HeartbeatAnswer, now: Moment) -> Vec<Effect> {
-        let Some(Answered { offline }) = self.session.answered(now) else {
+    fn on_heartbeat_response(&mut self, response: HeartbeatResult, now: Moment) -> Vec<Effect> {
+        let Some(CompletedRequest { offline }) = self.session.on_response(now) else {
             return Vec::new();
         };
-        if offline == self.offline.len() {
-            self.unreported = None;
+        if offline == self.offline_directories.len() {
+            self.unreported_failure = None;
         }
-        let mut again_after = self.timing.heartbeat_interval;
-        let told = if answer.is_fenced {
+        let mut interval = self.config.heartbeat_interval;
+        let fencing = if response.is_fenced {
             Fencing::Fenced
         } else {
             Fencing::Unfenced
         };
         let mut effects = Vec::new();
         match &mut self.phase {
-            Phase::CatchingUp(epoch) if answer.is_caught_up => {
-                self.phase = Phase::Recovering(*epoch);
+            BrokerState::CatchingUp(epoch) if response.is_caught_up => {
+                self.phase = BrokerState::Recovering(*epoch);
                 effects.push(Effect::RecoverLogs);
             }
-            Phase::CatchingUp(_) => again_after = CATCH_UP_INTERVAL,
-            Phase::Unfencing(epoch) if told == Fencing::Unfenced => {
-                self.phase = Phase::Running(*epoch, told);
+            BrokerState::CatchingUp(_) => interval = CATCH_UP_INTERVAL,
+            BrokerState::Unfencing(epoch) if fencing == Fencing::Unfenced => {
+                self.phase = BrokerState::Running(*epoch, fencing);
                 effects.push(Effect::Serve);
             }
-            Phase::Running(_, held) if *held != told => {
-                *held = told;
-                effects.push(Effect::Fenced(told));
+            BrokerState::Running(_, current) if *current != fencing => {
+                *current = fencing;
+                effects.push(Effect::Fenced(fencing));
             }
-            Phase::ShuttingDown { .. } if answer.should_shut_down => return self.stop(Cause::Released),
-            Phase::ShuttingDown { refused, .. } => {
+            BrokerState::ShuttingDown { .. } if response.should_shut_down => {
+                return self.stop(StopCause::Released);
+            }
+            BrokerState::ShuttingDown { retries: refused, .. } => {
                 let doubled = FIRST_SHUTDOWN_RETRY * (1 << (*refused).min(10));
-                again_after = doubled.min(SHUTDOWN_RETRY_MAX);
+                interval = doubled.min(SHUTDOWN_RETRY_MAX);
                 *refused += 1;
             }
-            Phase::Registering { .. }
-            | Phase::Recovering(_)
-            | Phase::Unfencing(_)
-            | Phase::Running(..)
-            | Phase::Stopped => {}
+            BrokerState::Registering { .. }
+            | BrokerState::Recovering(_)
+            | BrokerState::Unfencing(_)
+            | BrokerState::Running(..)
+            | BrokerState::Stopped => {}
         }
-        let again_at = now.after(again_after);
-        self.heard(again_at);
-        self.session.ask_at(again_at);
+        let next_request_at = now.after(interval);
+        self.extend_response_deadline(next_request_at);
+        self.session.schedule_request(next_request_at);
         effects
     }
 
     /// The active controller is there, and is asked again at `again_at`: only from then on can it be silent.
-    fn heard(&mut self, again_at: Moment) {
-        if let Phase::ShuttingDown { unheard_at, .. } = &mut self.phase {
-            *unheard_at = again_at.after(self.timing.session_timeout.min(SILENCE_MAX));
+    fn extend_response_deadline(&mut self, next_request_at: Moment) {
+        if let BrokerState::ShuttingDown {
+            response_deadline, ..
+        } = &mut self.phase
+        {
+            *response_deadline =
+                next_request_at.after(self.config.session_timeout.min(SHUTDOWN_RESPONSE_TIMEOUT));
         }
     }
 
-    fn shutdown_asked(&mut self, now: Moment) -> Vec<Effect> {
+    fn on_shutdown_requested(&mut self, now: Moment) -> Vec<Effect> {
         match self.phase {
-            Phase::Unfencing(epoch) | Phase::Running(epoch, _) => {
-                let give_up_at = now.after(SHUTDOWN_MAX);
-                self.phase = Phase::ShuttingDown {
+            BrokerState::Unfencing(epoch) | BrokerState::Running(epoch, _) => {
+                let deadline = now.after(CONTROLLED_SHUTDOWN_TIMEOUT);
+                self.phase = BrokerState::ShuttingDown {
                     epoch,
-                    give_up_at,
-                    unheard_at: now.after(self.timing.session_timeout.min(SILENCE_MAX)),
-                    again_from: now.after(SAME_REQUEST),
-                    refused: 0,
+                    deadline,
+                    response_deadline: now.after(self.config.session_timeout.min(SHUTDOWN_RESPONSE_TIMEOUT)),
+                    debounce_until: now.after(SHUTDOWN_SIGNAL_DEBOUNCE),
+                    retries: 0,
                 };
-                self.session.ask_at_once(now);
+                self.session.schedule_immediately(now);
                 Vec::new()
             }
-            Phase::ShuttingDown { again_from, .. } if now < again_from => Vec::new(),
-            Phase::ShuttingDown { .. } => self.stop(Cause::AskedAgain),
-            Phase::Stopped => Vec::new(),
-            Phase::Registering { .. } | Phase::CatchingUp(_) | Phase::Recovering(_) => {
-                self.stop(Cause::NothingToHandOver)
+            BrokerState::ShuttingDown { debounce_until, .. } if now < debounce_until => Vec::new(),
+            BrokerState::ShuttingDown { .. } => self.stop(StopCause::AskedAgain),
+            BrokerState::Stopped => Vec::new(),
+            BrokerState::Registering { .. } | BrokerState::CatchingUp(_) | BrokerState::Recovering(_) => {
+                self.stop(StopCause::NothingToHandOver)
             }
         }
     }
 
-    fn expired(&mut self, now: Moment) -> Vec<Effect> {
+    fn check_deadlines(&mut self, now: Moment) -> Vec<Effect> {
         match self.phase {
-            Phase::Registering { give_up_at } if give_up_at <= now => {
-                return self.stop(Cause::RegistrationTimedOut);
+            BrokerState::Registering { deadline } if deadline <= now => {
+                return self.stop(StopCause::RegistrationTimedOut);
             }
-            Phase::ShuttingDown { give_up_at, .. } if give_up_at <= now => {
-                return self.stop(Cause::ShutdownTimedOut);
+            BrokerState::ShuttingDown { deadline, .. } if deadline <= now => {
+                return self.stop(StopCause::ShutdownTimedOut);
             }
-            Phase::ShuttingDown { unheard_at, .. } if unheard_at <= now => {
-                return self.stop(Cause::NoControllerAnswers);
+            BrokerState::ShuttingDown {
+                response_deadline, ..
+            } if response_deadline <= now => {
+                return self.stop(StopCause::NoControllerAnswers);
             }
             _ => {}
         }
-        match self.unreported {
-            Some((directory, failed_at)) if failed_at.after(self.timing.directory_failure_timeout) <= now => {
-                self.stop(Cause::DirectoryFailureNotReported(directory))
+        match self.unreported_failure {
+            Some((directory, failed_at)) if failed_at.after(self.config.directory_failure_timeout) <= now => {
+                self.stop(StopCause::DirectoryFailureNotReported(directory))
             }
             _ => Vec::new(),
         }
     }
 
-    fn stop(&mut self, cause: Cause) -> Vec<Effect> {
-        self.phase = Phase::Stopped;
+    fn stop(&mut self, cause: StopCause) -> Vec<Effect> {
+        self.phase = BrokerState::Stopped;
         vec![Effect::Goodbye, Effect::Stop(cause)]
     }
 }

@@ -10,9 +10,9 @@ use ids::TopicId;
 
 /// The names of the logs that this process has opened, and the topics that have them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Names<N: Ord>(BTreeMap<N, TopicId>);
+pub struct LogOwners<N: Ord>(BTreeMap<N, TopicId>);
 
-impl<N: Ord> Default for Names<N> {
+impl<N: Ord> Default for LogOwners<N> {
     fn default() -> Self {
         Self(BTreeMap::new())
     }
@@ -20,49 +20,49 @@ impl<N: Ord> Default for Names<N> {
 
 /// What is to be done about a log that lies under a name before a topic's log is opened under it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lies {
+pub enum ExistingLog {
     /// It is this topic's: it is taken over.
-    Own,
+    SameTopic,
     /// The power was lost before anything was written into it: it is removed, and another one is made.
-    Bare,
+    Uninitialized,
     /// It is another topic's, or does not say whose: it is set aside and kept (L-22, BC-086, BC-087).
-    Other,
+    OtherTopic,
 }
 
 /// What a log that was found under a name is to the topic that wants the name: `found` is the topic that it says it
 /// belongs to.
 #[must_use]
-pub fn lies_there(found: Option<TopicId>, is_empty: bool, wanted: TopicId) -> Lies {
+pub fn classify_existing_log(found: Option<TopicId>, is_empty: bool, expected: TopicId) -> ExistingLog {
     match found {
-        Some(topic) if topic == wanted => Lies::Own,
-        None if is_empty => Lies::Bare,
-        _ => Lies::Other,
+        Some(topic) if topic == expected => ExistingLog::SameTopic,
+        None if is_empty => ExistingLog::Uninitialized,
+        _ => ExistingLog::OtherTopic,
     }
 }
 
-impl<N: Ord> Names<N> {
+impl<N: Ord> LogOwners<N> {
     /// Whether another topic's log is open under the name. Its lane has not heard yet that the topic is gone: its files are
     /// to be deleted before the name is used.
     #[must_use]
-    pub fn is_taken_from(&self, name: &N, by: TopicId) -> bool {
+    pub fn is_owned_by_other(&self, name: &N, by: TopicId) -> bool {
         self.0.get(name).is_some_and(|owner| *owner != by)
     }
 
     /// Whether any topic's log was opened under the name.
     #[must_use]
-    pub fn is_used(&self, name: &N) -> bool {
+    pub fn contains(&self, name: &N) -> bool {
         self.0.contains_key(name)
     }
 
     /// A topic's log was opened, or made, under the name.
-    pub fn opened(&mut self, name: N, topic: TopicId) {
+    pub fn claim(&mut self, name: N, topic: TopicId) {
         self.0.insert(name, topic);
     }
 
     /// A topic's log is to be deleted. Whether the files under the name are its own; else they are a later topic's.
     #[must_use]
-    pub fn give_up(&mut self, name: &N, topic: TopicId) -> bool {
-        let is_own = !self.is_taken_from(name, topic);
+    pub fn release(&mut self, name: &N, topic: TopicId) -> bool {
+        let is_own = !self.is_owned_by_other(name, topic);
         if is_own {
             self.0.remove(name);
         }
@@ -71,8 +71,8 @@ impl<N: Ord> Names<N> {
 
     /// Whether the name is still this topic's: no later one has taken it.
     #[must_use]
-    pub fn has(&self, name: &N, topic: TopicId) -> bool {
-        !self.is_taken_from(name, topic)
+    pub fn is_owned_by(&self, name: &N, topic: TopicId) -> bool {
+        !self.is_owned_by_other(name, topic)
     }
 }
 
@@ -86,25 +86,34 @@ mod tests {
 
     #[test]
     fn the_later_topic_keeps_its_log_when_the_earlier_one_goes() {
-        let mut names = Names::default();
-        names.opened("t-0", EARLIER);
-        assert!(names.has(&"t-0", EARLIER));
-        assert!(names.is_taken_from(&"t-0", LATER));
+        let mut owners = LogOwners::default();
+        owners.claim("t-0", EARLIER);
+        assert!(owners.is_owned_by(&"t-0", EARLIER));
+        assert!(owners.is_owned_by_other(&"t-0", LATER));
 
-        names.opened("t-0", LATER);
+        owners.claim("t-0", LATER);
 
-        assert!(!names.has(&"t-0", EARLIER));
-        assert!(!names.give_up(&"t-0", EARLIER));
-        assert!(names.has(&"t-0", LATER));
-        assert!(names.give_up(&"t-0", LATER));
-        assert!(!names.is_taken_from(&"t-0", EARLIER), "the name is free");
+        assert!(!owners.is_owned_by(&"t-0", EARLIER));
+        assert!(!owners.release(&"t-0", EARLIER));
+        assert!(owners.is_owned_by(&"t-0", LATER));
+        assert!(owners.release(&"t-0", LATER));
+        assert!(!owners.is_owned_by_other(&"t-0", EARLIER), "the name is free");
     }
 
     #[test]
     fn a_log_that_was_found_is_taken_over_removed_or_kept() {
-        assert_eq!(lies_there(Some(LATER), true, LATER), Lies::Own);
-        assert_eq!(lies_there(Some(EARLIER), true, LATER), Lies::Other);
-        assert_eq!(lies_there(None, true, LATER), Lies::Bare);
-        assert_eq!(lies_there(None, false, LATER), Lies::Other);
+        assert_eq!(
+            classify_existing_log(Some(LATER), true, LATER),
+            ExistingLog::SameTopic
+        );
+        assert_eq!(
+            classify_existing_log(Some(EARLIER), true, LATER),
+            ExistingLog::OtherTopic
+        );
+        assert_eq!(
+            classify_existing_log(None, true, LATER),
+            ExistingLog::Uninitialized
+        );
+        assert_eq!(classify_existing_log(None, false, LATER), ExistingLog::OtherTopic);
     }
 }

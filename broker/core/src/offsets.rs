@@ -18,7 +18,8 @@ pub struct HighWatermark(pub Offset);
 
 /// A leader epoch and the offset that follows its last record: an answer of the epoch history (L-51).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EpochEnd {
+#[doc(alias = "OffsetAndEpoch")]
+pub struct EpochEndOffset {
     /// The largest epoch of the history that is not above the one asked for.
     pub epoch: LeaderEpoch,
     /// Exclusive end of that epoch.
@@ -27,25 +28,26 @@ pub struct EpochEnd {
 
 /// What the core must know of a log, in offsets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct LogFacts {
+#[doc(alias = "LogOffsetSnapshot")]
+pub struct LogOffsets {
     /// First readable offset.
     pub start: LogStart,
     /// Where the next record goes.
     pub end: LogEnd,
     /// The watermark as last saved or learned; never above `end`.
-    pub watermark: HighWatermark,
+    pub high_watermark: HighWatermark,
 }
 
-impl LogFacts {
+impl LogOffsets {
     /// The facts of a log as the disk has them. A saved watermark that lies outside of the log (the tail was lost, or
     /// the start has moved since) is brought back into it.
     #[must_use]
-    pub fn recovered(start: LogStart, end: LogEnd, saved: HighWatermark) -> Self {
+    pub fn recovered(start: LogStart, end: LogEnd, checkpointed: HighWatermark) -> Self {
         assert!(start.0 <= end.0, "a log never ends before it starts");
         Self {
             start,
             end,
-            watermark: HighWatermark(saved.0.max(start.0).min(end.0)),
+            high_watermark: HighWatermark(checkpointed.0.max(start.0).min(end.0)),
         }
     }
 }

@@ -17,23 +17,23 @@ pub struct RequestId(pub u64);
 
 /// Whether requests of a connection may overlap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Overlap {
+pub enum Pipelining {
     /// Kafka's order: one request at a time, muted until its answer is sent.
     None,
     /// Produce behind Produce, as far as the limits go.
-    Produce(Limits),
+    Produce(PipelineLimits),
 }
 
 /// How much may be pending before reading stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
+pub struct PipelineLimits {
     /// Requests.
     pub requests: usize,
     /// Bytes of their frames.
     pub bytes: usize,
 }
 
-impl Default for Limits {
+impl Default for PipelineLimits {
     /// 16 requests: three times what an idempotent producer keeps in flight. 64 MiB: a few requests of the largest
     /// size that clients send by default; one request may always be pending, however large.
     fn default() -> Self {
@@ -46,7 +46,7 @@ impl Default for Limits {
 
 /// What a request is to the order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum RequestKind {
     /// It may wait beside others of its kind, once it has appended.
     Produce,
     /// Anything else.
@@ -55,11 +55,11 @@ pub enum Kind {
 
 /// What a request ended with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ending {
+pub enum RequestOutcome {
     /// An answer is ready to be sent.
-    Answer,
+    Respond,
     /// There is nothing to send (acks=0, F-39).
-    Silence,
+    NoResponse,
     /// The connection must close, after earlier answers are sent (an error on acks=0, F-39; what cannot be answered).
     Close,
 }
@@ -70,14 +70,14 @@ pub enum Event {
     /// A whole request was read.
     Arrived {
         /// What it is to the order.
-        kind: Kind,
+        kind: RequestKind,
         /// Bytes of its frame.
         bytes: usize,
     },
     /// A Produce has appended, or had refused, everything on all its partitions; verification included.
     Appended(RequestId),
     /// A request ended.
-    Ended(RequestId, Ending),
+    Completed(RequestId, RequestOutcome),
     /// The answer of a request is written out, and any throttling of it is over.
     Sent(RequestId),
 }
@@ -96,9 +96,9 @@ pub enum Effect {
 /// One connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pipeline {
-    overlap: Overlap,
+    pipelining: Pipelining,
     /// Pending requests in the order of arrival.
-    pending: VecDeque<Pending>,
+    pending: VecDeque<PendingRequest>,
     next: RequestId,
     /// The answer that left last; they leave in order.
     last_sent: Option<RequestId>,
@@ -106,16 +106,16 @@ pub struct Pipeline {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Pending {
+struct PendingRequest {
     id: RequestId,
-    kind: Kind,
+    kind: RequestKind,
     bytes: usize,
-    stage: Stage,
+    stage: RequestStage,
 }
 
 /// How far a request is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum RequestStage {
     /// Read, and nothing more.
     Queued,
     /// At its handler.
@@ -123,7 +123,7 @@ enum Stage {
     /// Appended; waits for the in-sync replicas.
     Appended,
     /// Ended; waits for those before it.
-    Ended(Ending),
+    Completed(RequestOutcome),
     /// Its answer is being written.
     Sending,
 }
@@ -131,9 +131,9 @@ enum Stage {
 impl Pipeline {
     /// A fresh connection.
     #[must_use]
-    pub fn new(overlap: Overlap) -> Self {
+    pub fn new(pipelining: Pipelining) -> Self {
         Self {
-            overlap,
+            pipelining,
             pending: VecDeque::new(),
             next: RequestId(0),
             last_sent: None,
@@ -143,19 +143,22 @@ impl Pipeline {
 
     /// Whether the shell may read another request. Asked after each step; while it may not, bytes wait in the socket.
     #[must_use]
-    pub fn wants_request(&self) -> bool {
+    pub fn can_read_request(&self) -> bool {
         let closes = self
             .pending
             .iter()
-            .any(|pending| pending.stage == Stage::Ended(Ending::Close));
+            .any(|pending| pending.stage == RequestStage::Completed(RequestOutcome::Close));
         if self.closed || closes {
             return false;
         }
-        match self.overlap {
-            Overlap::None => self.pending.is_empty(),
-            Overlap::Produce(limits) => {
+        match self.pipelining {
+            Pipelining::None => self.pending.is_empty(),
+            Pipelining::Produce(limits) => {
                 let bytes: usize = self.pending.iter().map(|pending| pending.bytes).sum();
-                let behind_barrier = self.pending.iter().any(|pending| pending.kind == Kind::Barrier);
+                let behind_barrier = self
+                    .pending
+                    .iter()
+                    .any(|pending| pending.kind == RequestKind::Barrier);
                 self.pending.is_empty()
                     || !behind_barrier && self.pending.len() < limits.requests && bytes < limits.bytes
             }
@@ -182,29 +185,29 @@ impl Pipeline {
         }
         match event {
             Event::Arrived { kind, bytes } => {
-                self.pending.push_back(Pending {
+                self.pending.push_back(PendingRequest {
                     id: self.next,
                     kind,
                     bytes,
-                    stage: Stage::Queued,
+                    stage: RequestStage::Queued,
                 });
                 self.next = RequestId(self.next.0 + 1);
             }
             Event::Appended(id) => {
                 // A request may have ended already: nothing to wait for.
                 if let Some(pending) = self.find(id)
-                    && pending.stage == Stage::Started
+                    && pending.stage == RequestStage::Started
                 {
-                    pending.stage = Stage::Appended;
+                    pending.stage = RequestStage::Appended;
                 }
             }
-            Event::Ended(id, ending) => {
+            Event::Completed(id, outcome) => {
                 let pending = self.find(id).expect("only a request that was started can end");
                 assert!(
-                    matches!(pending.stage, Stage::Started | Stage::Appended),
+                    matches!(pending.stage, RequestStage::Started | RequestStage::Appended),
                     "a request ends once, and after it was started"
                 );
-                pending.stage = Stage::Ended(ending);
+                pending.stage = RequestStage::Completed(outcome);
             }
             Event::Sent(id) => {
                 let first = self
@@ -212,7 +215,7 @@ impl Pipeline {
                     .pop_front()
                     .expect("only what is pending can be sent");
                 assert!(
-                    first.id == id && first.stage == Stage::Sending,
+                    first.id == id && first.stage == RequestStage::Sending,
                     "answers leave in request order"
                 );
             }
@@ -222,7 +225,7 @@ impl Pipeline {
         effects
     }
 
-    fn find(&mut self, id: RequestId) -> Option<&mut Pending> {
+    fn find(&mut self, id: RequestId) -> Option<&mut PendingRequest> {
         self.pending.iter_mut().find(|pending| pending.id == id)
     }
 
@@ -232,30 +235,30 @@ impl Pipeline {
         while let Some(first) = self
             .pending
             .iter()
-            .position(|pending| pending.stage != Stage::Sending)
+            .position(|pending| pending.stage != RequestStage::Sending)
         {
-            let Stage::Ended(ending) = self.pending[first].stage else {
+            let RequestStage::Completed(outcome) = self.pending[first].stage else {
                 break;
             };
             let id = self.pending[first].id;
-            match ending {
-                Ending::Answer => {
+            match outcome {
+                RequestOutcome::Respond => {
                     assert!(self.last_sent < Some(id), "answers leave in request order");
                     self.last_sent = Some(id);
-                    self.pending[first].stage = Stage::Sending;
+                    self.pending[first].stage = RequestStage::Sending;
                     effects.push(Effect::Send(id));
                 }
-                Ending::Silence => {
+                RequestOutcome::NoResponse => {
                     self.pending.remove(first);
                 }
                 // Answers before it must be out first: the shell reports them sent one by one.
-                Ending::Close if first == 0 => {
+                RequestOutcome::Close if first == 0 => {
                     self.closed = true;
                     self.pending.clear();
                     effects.push(Effect::Close);
                     break;
                 }
-                Ending::Close => break,
+                RequestOutcome::Close => break,
             }
         }
         effects
@@ -267,35 +270,38 @@ impl Pipeline {
         while let Some(at) = self
             .pending
             .iter()
-            .position(|pending| pending.stage == Stage::Queued)
+            .position(|pending| pending.stage == RequestStage::Queued)
         {
-            if !self.may_start(at) {
+            if !self.can_start(at) {
                 break;
             }
-            self.pending[at].stage = Stage::Started;
+            self.pending[at].stage = RequestStage::Started;
             effects.push(Effect::Start(self.pending[at].id));
         }
         effects
     }
 
     /// Whether the request at `at` may start, given what is before it. Everything before it has been started.
-    fn may_start(&self, at: usize) -> bool {
+    fn can_start(&self, at: usize) -> bool {
         let before = || self.pending.iter().take(at);
         // Nothing starts behind a request that will close the connection.
-        if before().any(|earlier| earlier.stage == Stage::Ended(Ending::Close)) {
+        if before().any(|earlier| earlier.stage == RequestStage::Completed(RequestOutcome::Close)) {
             return false;
         }
         let kind = self.pending[at].kind;
-        if kind == Kind::Barrier && mutants::is_selected(Mutant::BarrierMissingInPipeline) {
+        if kind == RequestKind::Barrier && mutants::is_selected(Mutant::BarrierMissingInPipeline) {
             return true;
         }
-        if kind == Kind::Barrier || self.overlap == Overlap::None {
+        if kind == RequestKind::Barrier || self.pipelining == Pipelining::None {
             return at == 0;
         }
         // On no partition may a later batch overtake an earlier one: all of the earlier are in their logs.
         before().all(|earlier| {
-            earlier.kind == Kind::Produce
-                && matches!(earlier.stage, Stage::Appended | Stage::Ended(_) | Stage::Sending)
+            earlier.kind == RequestKind::Produce
+                && matches!(
+                    earlier.stage,
+                    RequestStage::Appended | RequestStage::Completed(_) | RequestStage::Sending
+                )
         })
     }
 }

@@ -12,7 +12,7 @@ use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acks {
     /// `0`: nothing (F-39).
-    Nothing,
+    None,
     /// `1`: that the leader has appended (F-40).
     Leader,
     /// `-1`: that every in-sync replica has it (F-41).
@@ -34,10 +34,10 @@ pub enum ProduceRefusal {
     #[error("the log is offline")]
     LogOffline,
     /// acks=all cannot be kept.
-    #[error("{in_sync} in-sync replicas, {required} required")]
+    #[error("{isr} in-sync replicas, {required} required")]
     NotEnoughReplicas {
         /// In sync now.
-        in_sync: usize,
+        isr: usize,
         /// Effective `min.insync.replicas`.
         required: usize,
     },
@@ -64,7 +64,7 @@ pub enum WaitOutcome {
     /// The log went offline.
     LogOffline,
     /// The partition left this broker, or its topic was deleted.
-    Gone,
+    PartitionRemoved,
     /// The producer's time is over; the data stays (F-41).
     TimedOut,
 }
@@ -86,8 +86,10 @@ impl Waiters {
     }
 
     /// Takes out those that the watermark covers, in offset order.
-    pub fn release(&mut self, watermark: Offset) -> Vec<WaiterId> {
-        let still_waiting = self.by_offset.split_off(&(Offset(watermark.0 + 1), WaiterId(0)));
+    pub fn release(&mut self, high_watermark: Offset) -> Vec<WaiterId> {
+        let still_waiting = self
+            .by_offset
+            .split_off(&(Offset(high_watermark.0 + 1), WaiterId(0)));
         let released = std::mem::replace(&mut self.by_offset, still_waiting);
         released.iter().for_each(|(_, waiter)| {
             self.offsets.remove(waiter);
@@ -105,7 +107,7 @@ impl Waiters {
     }
 
     /// Forgets one whose request is answered already.
-    pub fn forget(&mut self, waiter: WaiterId) {
+    pub fn remove(&mut self, waiter: WaiterId) {
         if let Some(required) = self.offsets.remove(&waiter) {
             self.by_offset.remove(&(required, waiter));
         }
@@ -127,29 +129,30 @@ impl Waiters {
 /// A request that waits for all of its partitions (F-42). Partitions that failed on append are not waited for, and
 /// the shell keeps their answers; here stand only those that were appended and wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Pending {
+#[doc(alias = "DelayedProduce")]
+pub struct PendingProduce {
     deadline: Moment,
     waiting: BTreeMap<WaiterId, PartitionId>,
-    settled: BTreeMap<PartitionId, WaitOutcome>,
+    outcomes: BTreeMap<PartitionId, WaitOutcome>,
 }
 
 /// Whether a request can be answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ProduceStatus {
     /// Some partition still waits.
     Waiting,
-    /// Every partition has its outcome: [`Pending::into_outcomes`] gives them.
-    Answer,
+    /// Every partition has its outcome: [`PendingProduce::into_outcomes`] gives them.
+    Complete,
 }
 
-impl Pending {
+impl PendingProduce {
     /// A request that nothing waits for yet and that must be answered by `deadline`.
     #[must_use]
-    pub fn until(deadline: Moment) -> Self {
+    pub fn with_deadline(deadline: Moment) -> Self {
         Self {
             deadline,
             waiting: BTreeMap::new(),
-            settled: BTreeMap::new(),
+            outcomes: BTreeMap::new(),
         }
     }
 
@@ -166,11 +169,11 @@ impl Pending {
     }
 
     /// A replica reports the outcome of a wait. Outcomes of waiters that are not waited for are ignored.
-    pub fn completed(&mut self, waiter: WaiterId, outcome: WaitOutcome) -> Verdict {
+    pub fn on_completed(&mut self, waiter: WaiterId, outcome: WaitOutcome) -> ProduceStatus {
         if let Some(partition) = self.waiting.remove(&waiter) {
-            self.settled.insert(partition, outcome);
+            self.outcomes.insert(partition, outcome);
         }
-        self.verdict()
+        self.status()
     }
 
     /// Looks at the time: past the deadline, what still waits is timed out. Gives the waiters that their replicas must
@@ -180,7 +183,7 @@ impl Pending {
             return Vec::new();
         }
         let late = std::mem::take(&mut self.waiting);
-        self.settled
+        self.outcomes
             .extend(late.values().map(|partition| (*partition, WaitOutcome::TimedOut)));
         late.into_iter()
             .map(|(waiter, partition)| (partition, waiter))
@@ -189,11 +192,11 @@ impl Pending {
 
     /// Whether the request can be answered: at once if nothing waits (F-42).
     #[must_use]
-    pub fn verdict(&self) -> Verdict {
+    pub fn status(&self) -> ProduceStatus {
         if self.waiting.is_empty() {
-            Verdict::Answer
+            ProduceStatus::Complete
         } else {
-            Verdict::Waiting
+            ProduceStatus::Waiting
         }
     }
 
@@ -204,6 +207,6 @@ impl Pending {
             self.waiting.is_empty(),
             "a request is answered for all of its partitions at once"
         );
-        self.settled
+        self.outcomes
     }
 }

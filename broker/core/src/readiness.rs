@@ -7,35 +7,35 @@ use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 
 /// How many partitions are named.
-const NAMED: usize = 3;
+const MAX_LISTED: usize = 3;
 
 /// The replicas of a broker that are counted on, and are not in sync.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct OutOfSync {
+pub struct OutOfSyncReplicas {
     /// How many.
     pub count: usize,
     /// So many of them have no leader to catch up with. They count: another broker may hold their last copy.
     leaderless: usize,
-    first: Vec<String>,
+    examples: Vec<String>,
 }
 
-impl OutOfSync {
+impl OutOfSyncReplicas {
     /// Those of a broker, if there are any. Nobody counts on a replica that a reassignment is still adding.
     #[must_use]
-    pub fn of(image: &Image, broker: BrokerId) -> Option<OutOfSync> {
-        let mut found = OutOfSync::default();
+    pub fn for_broker(image: &Image, broker: BrokerId) -> Option<OutOfSyncReplicas> {
+        let mut found = OutOfSyncReplicas::default();
         // Both come in order, so that nothing is looked up while all is well.
-        let mut in_sync = image.lookup().with_isr_member(broker).peekable();
+        let mut isr = image.lookup().with_isr_member(broker).peekable();
         for id in image.lookup().assigned_to(broker) {
-            while in_sync.next_if(|other| *other < id).is_some() {}
-            if in_sync.peek() != Some(&id) {
-                found.note(image, broker, id);
+            while isr.next_if(|other| *other < id).is_some() {}
+            if isr.peek() != Some(&id) {
+                found.record(image, broker, id);
             }
         }
         (0 < found.count).then_some(found)
     }
 
-    fn note(&mut self, image: &Image, broker: BrokerId, id: PartitionId) {
+    fn record(&mut self, image: &Image, broker: BrokerId, id: PartitionId) {
         let (Some(topic), Some(partition)) = (image.topics.get(&id.topic), image.partition(id)) else {
             return;
         };
@@ -44,17 +44,17 @@ impl OutOfSync {
         }
         self.count += 1;
         self.leaderless += usize::from(partition.leader.is_none());
-        if self.first.len() < NAMED {
-            self.first.push(format!("{}-{}", topic.name, id.index.0));
+        if self.examples.len() < MAX_LISTED {
+            self.examples.push(format!("{}-{}", topic.name, id.index.0));
         }
     }
 }
 
-impl fmt::Display for OutOfSync {
+impl fmt::Display for OutOfSyncReplicas {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "not in the ISR of {}", self.first.join(", "))?;
-        if NAMED < self.count {
-            write!(f, " and {} more", self.count - NAMED)?;
+        write!(f, "not in the ISR of {}", self.examples.join(", "))?;
+        if MAX_LISTED < self.count {
+            write!(f, " and {} more", self.count - MAX_LISTED)?;
         }
         match self.leaderless {
             0 => Ok(()),
@@ -73,22 +73,28 @@ mod tests {
     use super::*;
     use crate::testing::{brokers, changed, cluster, with_orders};
 
-    fn told(image: &Image, broker: i32) -> Option<String> {
-        OutOfSync::of(image, BrokerId(broker)).map(|found| found.to_string())
+    fn describe(image: &Image, broker: i32) -> Option<String> {
+        OutOfSyncReplicas::for_broker(image, BrokerId(broker)).map(|found| found.to_string())
     }
 
     #[test]
     fn only_the_broker_that_is_missed_is_held_back() {
         let mut image = with_orders(cluster(4), &[&[1, 2, 3][..]; 6]);
-        assert_eq!([1, 3, 4].map(|broker| told(&image, broker)), [None, None, None]);
+        assert_eq!(
+            [1, 3, 4].map(|broker| describe(&image, broker)),
+            [None, None, None]
+        );
         for index in [0, 2, 3, 5] {
             image = changed(&image, index, |change| change.isr = Some(brokers(&[1, 2])));
         }
         assert_eq!(
-            told(&image, 3).as_deref(),
+            describe(&image, 3).as_deref(),
             Some("not in the ISR of orders-0, orders-2, orders-3 and 1 more")
         );
-        assert_eq!([1, 2, 4].map(|broker| told(&image, broker)), [None, None, None]);
+        assert_eq!(
+            [1, 2, 4].map(|broker| describe(&image, broker)),
+            [None, None, None]
+        );
     }
 
     #[test]
@@ -98,7 +104,7 @@ mod tests {
             change.isr = Some(Vec::new());
             change.elr = Some(brokers(&[1]));
         });
-        assert!(told(&image, 2).is_some_and(|why| why.contains("1 without a leader")));
+        assert!(describe(&image, 2).is_some_and(|reason| reason.contains("1 without a leader")));
     }
 
     #[test]
@@ -107,6 +113,6 @@ mod tests {
             change.isr = Some(brokers(&[1, 2]));
             change.adding_replicas = Some(brokers(&[3]));
         });
-        assert_eq!(told(&image, 3), None);
+        assert_eq!(describe(&image, 3), None);
     }
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
-pub use self::cache::{Cache, Context, ReaderKind, Request, SessionRefusal};
+pub use self::cache::{FetchContext, FetchSessionCache, ReaderKind, SessionFetchRequest, SessionRefusal};
 use crate::offsets::{HighWatermark, LogStart};
 
 /// Names a session. Never 0: that means none.
@@ -29,26 +29,26 @@ impl SessionEpoch {
 
     /// The epoch of the request after this.
     #[must_use]
-    pub fn following(self) -> Self {
+    pub fn next_epoch(self) -> Self {
         Self(self.0.checked_add(1).unwrap_or(1))
     }
 }
 
 /// What a request wants of the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ask {
+pub enum SessionRequest {
     /// A full request without a session; the one named is dropped.
     Sessionless {
         /// To be dropped.
-        drop: Option<SessionId>,
+        close: Option<SessionId>,
     },
     /// A full request that begins a session; the one named is dropped.
-    Begin {
+    Create {
         /// To be dropped.
-        drop: Option<SessionId>,
+        close: Option<SessionId>,
     },
     /// An incremental request.
-    Continue {
+    Incremental {
         /// Which session.
         session: SessionId,
         /// The request's epoch.
@@ -56,15 +56,15 @@ pub enum Ask {
     },
 }
 
-impl Ask {
+impl SessionRequest {
     /// From the two numbers as they stand in a request: id 0 is none; epoch -1 ends, 0 begins, others continue.
     #[must_use]
-    pub fn of_request(id: i32, epoch: i32) -> Self {
+    pub fn from_id_and_epoch(id: i32, epoch: i32) -> Self {
         let named = (id != 0).then_some(SessionId(id));
         match (named, epoch) {
-            (drop, -1) => Self::Sessionless { drop },
-            (drop, 0) => Self::Begin { drop },
-            (named, epoch) => Self::Continue {
+            (close, -1) => Self::Sessionless { close },
+            (close, 0) => Self::Create { close },
+            (named, epoch) => Self::Incremental {
                 session: named.unwrap_or(SessionId(0)),
                 epoch: SessionEpoch(epoch),
             },
@@ -74,7 +74,7 @@ impl Ask {
 
 /// How a request names topics; a session keeps to one way (F-18's error 106).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Naming {
+pub enum TopicNaming {
     /// By name: Fetch below version 13.
     ByName,
     /// By identity.
@@ -101,7 +101,7 @@ pub struct PartitionKey {
 
 /// What a request says of one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Wanted {
+pub struct PartitionFetchParams {
     /// From where.
     pub offset: Offset,
     /// How much at most; a negative size is answered with an error of its own (F-10).
@@ -116,17 +116,17 @@ pub struct Wanted {
 
 /// What is answered for one partition, as far as the session must know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answered {
+pub enum PartitionReadResult {
     /// It was read.
     Read {
         /// Whether records come with it.
-        records: Records,
+        records: RecordsPresent,
         /// The watermark told.
-        watermark: HighWatermark,
+        high_watermark: HighWatermark,
         /// The log start told.
         log_start: LogStart,
         /// Something else that must be told: a preferred replica, a diverging epoch.
-        notice: Notice,
+        hint: ResponseHint,
     },
     /// It has an error.
     Failed,
@@ -134,16 +134,16 @@ pub enum Answered {
 
 /// Whether an answer carries records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Records {
+pub enum RecordsPresent {
     /// It does.
-    Some,
+    Yes,
     /// It does not.
-    None,
+    No,
 }
 
 /// Whether an answer carries news besides records and offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Notice {
+pub enum ResponseHint {
     /// No.
     None,
     /// Another replica should be asked (F-45).
@@ -154,53 +154,53 @@ pub enum Notice {
 
 /// One session.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Session {
-    naming: Naming,
+pub struct FetchSession {
+    naming: TopicNaming,
     /// Of the next request.
     epoch: SessionEpoch,
     /// By name; each knows its place in the order.
-    partitions: BTreeMap<PartitionKey, Cached>,
+    partitions: BTreeMap<PartitionKey, CachedPartition>,
     /// The order in which they are read: who got records goes to the back (F-11).
     order: BTreeMap<u64, PartitionKey>,
-    next_place: u64,
+    next_position: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Cached {
-    place: u64,
+struct CachedPartition {
+    position: u64,
     /// What its topic was called when its identity was first known: that outlives the topic (F-21).
     name: Option<Arc<str>>,
-    wanted: Wanted,
+    params: PartitionFetchParams,
     /// What the reader was told last; unknown before the first answer and after an error.
-    watermark: Option<HighWatermark>,
+    high_watermark: Option<HighWatermark>,
     log_start: Option<LogStart>,
 }
 
-impl Session {
-    fn new(naming: Naming, wanted: Vec<(PartitionKey, Wanted)>) -> Self {
+impl FetchSession {
+    fn new(naming: TopicNaming, params: Vec<(PartitionKey, PartitionFetchParams)>) -> Self {
         let mut session = Self {
             naming,
             epoch: SessionEpoch::FIRST,
             partitions: BTreeMap::new(),
             order: BTreeMap::new(),
-            next_place: 0,
+            next_position: 0,
         };
-        session.update(wanted, &[]);
+        session.update(params, &[]);
         session
     }
 
     /// Takes in what an incremental request adds, changes and forgets.
-    fn update(&mut self, wanted: Vec<(PartitionKey, Wanted)>, forgotten: &[PartitionKey]) {
-        for (key, wanted) in wanted {
+    fn update(&mut self, params: Vec<(PartitionKey, PartitionFetchParams)>, forgotten: &[PartitionKey]) {
+        for (key, params) in params {
             match self.partitions.get_mut(&key) {
-                Some(cached) => cached.wanted = wanted,
+                Some(cached) => cached.params = params,
                 None => {
-                    let place = self.place_at_the_back(key.clone());
-                    let cached = Cached {
-                        place,
+                    let position = self.push_back(key.clone());
+                    let cached = CachedPartition {
+                        position,
                         name: None,
-                        wanted,
-                        watermark: None,
+                        params,
+                        high_watermark: None,
                         log_start: None,
                     };
                     self.partitions.insert(key, cached);
@@ -209,58 +209,65 @@ impl Session {
         }
         for key in forgotten {
             if let Some(cached) = self.partitions.remove(key) {
-                self.order.remove(&cached.place);
+                self.order.remove(&cached.position);
             }
         }
     }
 
-    fn place_at_the_back(&mut self, key: PartitionKey) -> u64 {
-        let place = self.next_place;
-        self.next_place += 1;
-        self.order.insert(place, key);
-        place
+    fn push_back(&mut self, key: PartitionKey) -> u64 {
+        let position = self.next_position;
+        self.next_position += 1;
+        self.order.insert(position, key);
+        position
     }
 
     /// Partitions in the order in which they are to be read.
-    pub fn in_order(&self) -> impl Iterator<Item = (&PartitionKey, &Wanted)> {
-        self.order.values().map(|key| (key, &self.partitions[key].wanted))
+    pub fn in_order(&self) -> impl Iterator<Item = (&PartitionKey, &PartitionFetchParams)> {
+        self.order.values().map(|key| (key, &self.partitions[key].params))
     }
 
     /// Takes note of what a partition is answered, and says whether an incremental answer must list it (F-19). Full
     /// answers list everything, and take note all the same.
-    fn answered(
+    fn record_response(
         &mut self,
         key: &PartitionKey,
-        answer: Answered,
+        result: PartitionReadResult,
         name: impl FnOnce() -> Option<Arc<str>>,
-    ) -> Listing {
+    ) -> ResponseInclusion {
         let Some(cached) = self.partitions.get_mut(key) else {
-            return Listing::Listed;
+            return ResponseInclusion::Included;
         };
         cached.name = cached.name.take().or_else(name);
-        let Answered::Read {
+        let PartitionReadResult::Read {
             records,
-            watermark,
+            high_watermark,
             log_start,
-            notice,
-        } = answer
+            hint,
+        } = result
         else {
             // Once it recovers, that must be told, even if nothing has moved since.
-            cached.watermark = None;
-            return Listing::Listed;
+            cached.high_watermark = None;
+            return ResponseInclusion::Included;
         };
-        let moved = cached.watermark != Some(watermark) || cached.log_start != Some(log_start);
-        cached.watermark = Some(watermark);
+        let moved = cached.high_watermark != Some(high_watermark) || cached.log_start != Some(log_start);
+        cached.high_watermark = Some(high_watermark);
         cached.log_start = Some(log_start);
         // The answer that begins a session leaves the order as it was asked for.
-        if records == Records::Some && self.epoch != SessionEpoch::FIRST {
-            let old_place = cached.place;
-            self.order.remove(&old_place);
-            let place = self.place_at_the_back(key.clone());
-            self.partitions.get_mut(key).expect("it was there just now").place = place;
+        if records == RecordsPresent::Yes && self.epoch != SessionEpoch::FIRST {
+            let old_position = cached.position;
+            self.order.remove(&old_position);
+            let position = self.push_back(key.clone());
+            self.partitions
+                .get_mut(key)
+                .expect("it was there just now")
+                .position = position;
         }
-        let listed = moved || records == Records::Some || notice != Notice::None;
-        if listed { Listing::Listed } else { Listing::Omitted }
+        let included = moved || records == RecordsPresent::Yes || hint != ResponseHint::None;
+        if included {
+            ResponseInclusion::Included
+        } else {
+            ResponseInclusion::Omitted
+        }
     }
 
     /// How many partitions it holds.
@@ -278,9 +285,9 @@ impl Session {
 
 /// Whether an answer lists a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Listing {
+pub enum ResponseInclusion {
     /// It does.
-    Listed,
+    Included,
     /// There is nothing new to tell.
     Omitted,
 }

@@ -15,8 +15,8 @@ use metadata::record::{
     PartitionChanged, PartitionCreated, Record, SecurityProtocol,
 };
 
-use crate::offsets::{HighWatermark, LogEnd, LogFacts, LogStart};
-use crate::replica::{Assignment, MinInSync, Registration, Standing};
+use crate::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
+use crate::replica::{IsrEligibility, MinIsr, ReplicaAssignment, ReplicaRegistration};
 
 pub const TOPIC: TopicId = TopicId(Uuid(0x0123_4567_89ab_4def_8123_4567_89ab_cdef));
 
@@ -32,11 +32,11 @@ pub fn at(milliseconds: u64) -> Moment {
 }
 
 /// An empty start, this end, this watermark.
-pub fn log(end: i64, watermark: i64) -> LogFacts {
-    LogFacts {
+pub fn log(end: i64, high_watermark: i64) -> LogOffsets {
+    LogOffsets {
         start: LogStart(Offset(0)),
         end: LogEnd(Offset(end)),
-        watermark: HighWatermark(Offset(watermark)),
+        high_watermark: HighWatermark(Offset(high_watermark)),
     }
 }
 
@@ -46,18 +46,18 @@ pub fn brokers(ids: &[i32]) -> Vec<BrokerId> {
 
 /// `orders-0` on the brokers `replicas`, all in sync, seen by `me`; leader epoch 5, partition epoch 9. The registered
 /// epoch of broker n is 100 + n.
-pub fn assignment(me: i32, leader: Option<i32>, replicas: &[i32], min_in_sync: usize) -> Assignment {
+pub fn assignment(me: i32, leader: Option<i32>, replicas: &[i32], min_isr: usize) -> ReplicaAssignment {
     let registered = |id: &i32| {
         let epoch = BrokerEpoch(100 + i64::from(*id));
         (
             BrokerId(*id),
-            Registration {
+            ReplicaRegistration {
                 epoch,
-                standing: Standing::Active,
+                eligibility: IsrEligibility::Active,
             },
         )
     };
-    Assignment {
+    ReplicaAssignment {
         partition: partition(0),
         me: BrokerId(me),
         state: Arc::new(Partition {
@@ -65,7 +65,7 @@ pub fn assignment(me: i32, leader: Option<i32>, replicas: &[i32], min_in_sync: u
             epoch: PartitionEpoch(9),
             ..partition_state(leader, replicas)
         }),
-        min_in_sync: MinInSync(min_in_sync),
+        min_isr: MinIsr(min_isr),
         registrations: replicas.iter().map(registered).collect::<BTreeMap<_, _>>(),
     }
 }
@@ -86,9 +86,9 @@ pub fn partition_state(leader: Option<i32>, replicas: &[i32]) -> Partition {
     }
 }
 
-impl Assignment {
+impl ReplicaAssignment {
     /// With another state, one partition epoch later.
-    pub fn then(mut self, change: impl FnOnce(&mut Partition)) -> Self {
+    pub fn with_state(mut self, change: impl FnOnce(&mut Partition)) -> Self {
         let state = Arc::make_mut(&mut self.state);
         state.epoch = state.epoch.next();
         change(state);
@@ -96,8 +96,8 @@ impl Assignment {
     }
 
     /// With this broker in another standing; the partition's state is as before.
-    pub fn standing(mut self, broker: i32, standing: Standing) -> Self {
-        self.registrations.get_mut(&BrokerId(broker)).unwrap().standing = standing;
+    pub fn with_eligibility(mut self, broker: i32, eligibility: IsrEligibility) -> Self {
+        self.registrations.get_mut(&BrokerId(broker)).unwrap().eligibility = eligibility;
         self
     }
 }

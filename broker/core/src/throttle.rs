@@ -13,22 +13,23 @@ use metadata::record::ConfigResource;
 const MICROS: i128 = 1_000_000;
 
 /// A partition, and the follower that it is copied to.
-pub type Transfer = (PartitionId, BrokerId);
+pub type ThrottledReplica = (PartitionId, BrokerId);
 
 /// One end's throttle.
 #[derive(Clone, Debug, Default)]
-pub struct Throttle {
+#[doc(alias = "ReplicationQuotaManager")]
+pub struct ReplicationQuota {
     /// Bytes a second.
     rate: u64,
     /// The partitions for which it holds here; `None` is all of the topic.
-    listed: BTreeMap<TopicId, Option<BTreeSet<PartitionIndex>>>,
+    throttled_partitions: BTreeMap<TopicId, Option<BTreeSet<PartitionIndex>>>,
     /// Millionths of bytes that were left when the last were taken.
-    left: Option<(i128, Moment)>,
+    tokens: Option<(i128, Moment)>,
     /// Where the leader's log ended then, for each copy.
-    ends: BTreeMap<Transfer, Offset>,
+    leader_ends: BTreeMap<ThrottledReplica, Offset>,
 }
 
-impl Throttle {
+impl ReplicationQuota {
     /// Takes over what is configured for this broker. `own` is the rate of its file.
     pub fn configure(&mut self, image: &Image, me: BrokerId, keys: ThrottleKeys, own: i64) {
         let layers = [ConfigResource::Broker(me), ConfigResource::ClusterDefault];
@@ -41,28 +42,29 @@ impl Throttle {
             return;
         }
         self.rate = u64::try_from(rate).unwrap_or(0);
-        self.listed.clear();
+        self.throttled_partitions.clear();
         for (resource, values) in &image.configs {
             if let (ConfigResource::Topic(name), Some(list)) = (resource, values.get(keys.replicas))
                 && let Some(topic) = image.topic_by_name(name)
             {
-                self.listed.insert(topic.id, listed(list, me));
+                self.throttled_partitions
+                    .insert(topic.id, parse_throttled_replicas(list, me));
             }
         }
-        self.ends
-            .retain(|(partition, _), _| self.listed.contains_key(&partition.topic));
+        self.leader_ends
+            .retain(|(partition, _), _| self.throttled_partitions.contains_key(&partition.topic));
     }
 
     /// Whether it holds for nothing.
     #[must_use]
-    pub fn is_off(&self) -> bool {
-        self.listed.is_empty()
+    pub fn is_disabled(&self) -> bool {
+        self.throttled_partitions.is_empty()
     }
 
     /// Whether it holds for this copy.
     #[must_use]
-    pub fn covers(&self, image: &Image, (partition, follower): Transfer) -> bool {
-        let listed = self.listed.get(&partition.topic);
+    pub fn is_throttled(&self, image: &Image, (partition, follower): ThrottledReplica) -> bool {
+        let listed = self.throttled_partitions.get(&partition.topic);
         listed.is_some_and(|listed| {
             listed
                 .as_ref()
@@ -75,28 +77,35 @@ impl Throttle {
     /// Whether a copy that it covers, and that has come so far, must wait while `promised` bytes are about to be taken. One that
     /// got everything last time does not: it is about to join, and the watermark waits for it.
     #[must_use]
-    pub fn holds_back(&self, copy: Transfer, from: Offset, promised: u64, now: Moment) -> bool {
-        self.left(now) <= i128::from(promised) * MICROS && self.ends.get(&copy).is_none_or(|end| from < *end)
+    pub fn is_quota_exceeded(
+        &self,
+        replica: ThrottledReplica,
+        from: Offset,
+        pending_bytes: u64,
+        now: Moment,
+    ) -> bool {
+        self.tokens(now) <= i128::from(pending_bytes) * MICROS
+            && self.leader_ends.get(&replica).is_none_or(|end| from < *end)
     }
 
     /// So much was copied, of a log that ends there.
-    pub fn take(&mut self, copy: Transfer, bytes: u64, end: Offset, now: Moment) {
-        self.left = Some((self.left(now) - i128::from(bytes) * MICROS, now));
-        self.ends.insert(copy, end);
+    pub fn record(&mut self, replica: ThrottledReplica, bytes: u64, end: Offset, now: Moment) {
+        self.tokens = Some((self.tokens(now) - i128::from(bytes) * MICROS, now));
+        self.leader_ends.insert(replica, end);
     }
 
-    fn left(&self, now: Moment) -> i128 {
+    fn tokens(&self, now: Moment) -> i128 {
         let rate = i128::from(self.rate);
-        let earned = |(left, then): (i128, Moment)| {
+        let refill = |(tokens, then): (i128, Moment)| {
             let micros = i128::try_from(now.since(then).as_micros()).unwrap_or(i128::MAX);
-            left.saturating_add(rate.saturating_mul(micros))
+            tokens.saturating_add(rate.saturating_mul(micros))
         };
-        self.left.map_or(i128::MAX, earned).min(rate * MICROS)
+        self.tokens.map_or(i128::MAX, refill).min(rate * MICROS)
     }
 }
 
 /// The partitions that a list names together with this broker.
-fn listed(list: &str, me: BrokerId) -> Option<BTreeSet<PartitionIndex>> {
+fn parse_throttled_replicas(list: &str, me: BrokerId) -> Option<BTreeSet<PartitionIndex>> {
     let own = |entry: &str| {
         let (partition, broker) = entry.trim().split_once(':')?;
         partition
@@ -116,7 +125,7 @@ mod tests {
 
     const FAR: Offset = Offset(1_000);
 
-    fn copy() -> Transfer {
+    fn replica() -> ThrottledReplica {
         let (topic, index) = (TopicId::default(), PartitionIndex(0));
         (PartitionId { topic, index }, BrokerId(2))
     }
@@ -125,20 +134,20 @@ mod tests {
         Moment::default().after(Duration::from_millis(millis))
     }
 
-    fn of(rate: u64) -> Throttle {
-        Throttle {
+    fn with_rate(rate: u64) -> ReplicationQuota {
+        ReplicationQuota {
             rate,
-            ..Throttle::default()
+            ..ReplicationQuota::default()
         }
     }
 
     #[test]
     fn the_rate_holds_whatever_one_fetch_takes() {
         for (rate, size) in [(0, 1), (100, 1), (100_000, 700), (100_000, 1_000_000)] {
-            let (mut throttle, mut taken) = (of(rate), 0);
+            let (mut quota, mut taken) = (with_rate(rate), 0);
             for now in (0..=100_000).map(at) {
-                if !throttle.holds_back(copy(), Offset(0), 0, now) {
-                    throttle.take(copy(), size, FAR, now);
+                if !quota.is_quota_exceeded(replica(), Offset(0), 0, now) {
+                    quota.record(replica(), size, FAR, now);
                     taken += size;
                 }
             }
@@ -151,21 +160,21 @@ mod tests {
 
     #[test]
     fn a_debt_holds_back_neither_one_that_is_about_to_join_nor_a_higher_rate() {
-        let mut throttle = of(1);
-        assert!(throttle.holds_back(copy(), Offset(0), 1, at(0)));
-        throttle.take(copy(), 1_000_000, FAR, at(0));
-        assert!(throttle.holds_back(copy(), Offset(999), 0, at(2_000)));
-        assert!(!throttle.holds_back(copy(), FAR, 0, at(2_000)));
-        throttle.rate = 1_000_000;
-        assert!(!throttle.holds_back(copy(), Offset(999), 0, at(2_000)));
+        let mut quota = with_rate(1);
+        assert!(quota.is_quota_exceeded(replica(), Offset(0), 1, at(0)));
+        quota.record(replica(), 1_000_000, FAR, at(0));
+        assert!(quota.is_quota_exceeded(replica(), Offset(999), 0, at(2_000)));
+        assert!(!quota.is_quota_exceeded(replica(), FAR, 0, at(2_000)));
+        quota.rate = 1_000_000;
+        assert!(!quota.is_quota_exceeded(replica(), Offset(999), 0, at(2_000)));
     }
 
     #[test]
     fn a_list_counts_for_the_broker_that_it_names() {
-        assert_eq!(listed(" * ", BrokerId(1)), None);
-        assert_eq!(listed("", BrokerId(1)), Some([].into()));
+        assert_eq!(parse_throttled_replicas(" * ", BrokerId(1)), None);
+        assert_eq!(parse_throttled_replicas("", BrokerId(1)), Some([].into()));
         assert_eq!(
-            listed("0:1, 1:11,2:1 ,", BrokerId(1)),
+            parse_throttled_replicas("0:1, 1:11,2:1 ,", BrokerId(1)),
             Some([0, 2].map(PartitionIndex).into())
         );
     }

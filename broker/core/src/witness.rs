@@ -17,11 +17,11 @@ use metadata::testimony::{FailureKind, Suspicion, WitnessReport};
 /// So many brokers are watched on either side, by number and round the ends: a cluster of five knows itself whole.
 const NEIGHBOURS: usize = 2;
 /// How often each is asked. It adds to the time until a silence is acted on.
-const ASK_EVERY: Duration = Duration::from_millis(200);
+const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// An answer that takes less is no news.
-const DOUBT_AFTER: Duration = Duration::from_secs(1);
+const SUSPECT_AFTER: Duration = Duration::from_secs(1);
 /// How often the controller hears of a doubt that is young.
-const TELL_EVERY: Duration = Duration::from_millis(100);
+const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 /// Of a longer time between two steps, this broker has not run for the rest.
 const STEP_MAX: Duration = Duration::from_millis(250);
 
@@ -32,9 +32,9 @@ pub type Neighbour = (BrokerId, BrokerEpoch);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     /// It answered, whatever it said.
-    Answered(Neighbour),
+    ProbeSucceeded(Neighbour),
     /// It did not.
-    Unanswered(Neighbour, FailureKind),
+    ProbeFailed(Neighbour, FailureKind),
     /// Time has passed.
     Tick,
 }
@@ -43,11 +43,11 @@ pub enum Event {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Ask it something that costs nothing; an outcome must come back.
-    Ask(Neighbour),
+    Probe(Neighbour),
     /// Heartbeats say this from now on.
-    Testify {
+    Report {
         /// All that there is to say.
-        testimony: Vec<WitnessReport>,
+        witness_reports: Vec<WitnessReport>,
         /// The next one is to go at once.
         is_urgent: bool,
     },
@@ -58,22 +58,22 @@ pub enum Effect {
 pub struct Witness {
     me: BrokerId,
     /// `broker.session.timeout.ms`: a broker that is still in service after so long a doubt is heard by the controller.
-    hurry_max: Duration,
-    watched: BTreeMap<Neighbour, Watched>,
+    urgent_window: Duration,
+    neighbours: BTreeMap<Neighbour, NeighbourState>,
     /// For how long this broker has been running; all other times are of this clock.
-    awake: Duration,
+    uptime: Duration,
     stepped_at: Moment,
-    ask_at: Moment,
-    tell_at: Moment,
-    told: Vec<WitnessReport>,
+    next_probe_at: Moment,
+    next_report_at: Moment,
+    last_reports: Vec<WitnessReport>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Watched {
-    is_asked: bool,
-    has_answered: bool,
+struct NeighbourState {
+    probe_in_flight: bool,
+    has_responded: bool,
     /// When the first question went out that has no answer.
-    unanswered_since: Option<Duration>,
+    unresponsive_since: Option<Duration>,
     is_port_closed: bool,
 }
 
@@ -83,18 +83,18 @@ impl Witness {
     pub fn new(me: BrokerId, session_timeout: Duration, now: Moment) -> Self {
         Self {
             me,
-            hurry_max: session_timeout,
-            watched: BTreeMap::new(),
-            awake: Duration::ZERO,
+            urgent_window: session_timeout,
+            neighbours: BTreeMap::new(),
+            uptime: Duration::ZERO,
             stepped_at: now,
-            ask_at: now,
-            tell_at: now,
-            told: Vec::new(),
+            next_probe_at: now,
+            next_report_at: now,
+            last_reports: Vec::new(),
         }
     }
 
     /// Watches its neighbours among the brokers that are in service in this image, and no others.
-    pub fn watch(&mut self, image: &Image) {
+    pub fn update_neighbours(&mut self, image: &Image) {
         let others = image
             .brokers
             .iter()
@@ -105,114 +105,117 @@ impl Witness {
         if ring.len() > 2 * NEIGHBOURS {
             ring.drain(NEIGHBOURS..ring.len() - NEIGHBOURS);
         }
-        self.watched.retain(|neighbour, _| ring.contains(neighbour));
+        self.neighbours.retain(|neighbour, _| ring.contains(neighbour));
         for neighbour in ring {
-            self.watched.entry(neighbour).or_default();
+            self.neighbours.entry(neighbour).or_default();
         }
     }
 
     /// Whether this is one of them.
     #[must_use]
-    pub fn watches(&self, neighbour: Neighbour) -> bool {
-        self.watched.contains_key(&neighbour)
+    pub fn is_neighbour(&self, neighbour: Neighbour) -> bool {
+        self.neighbours.contains_key(&neighbour)
     }
 
     /// When [`Event::Tick`] is due next; never while there is nobody to watch, and nothing to take back.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
-        let due = match self.is_in_a_hurry(&self.told) {
-            true => self.ask_at.min(self.tell_at),
-            false => self.ask_at,
+        let due = match self.has_recent_suspicion(&self.last_reports) {
+            true => self.next_probe_at.min(self.next_report_at),
+            false => self.next_probe_at,
         };
-        (!self.watched.is_empty() || !self.told.is_empty()).then_some(due)
+        (!self.neighbours.is_empty() || !self.last_reports.is_empty()).then_some(due)
     }
 
     /// Takes in one event.
     #[must_use]
     pub fn step(&mut self, event: Event, now: Moment) -> Vec<Effect> {
-        self.awake += now.since(self.stepped_at).min(STEP_MAX);
+        self.uptime += now.since(self.stepped_at).min(STEP_MAX);
         self.stepped_at = now;
         let mut effects = Vec::new();
         match event {
-            Event::Answered(neighbour) => {
-                if let Some(watched) = self.watched.get_mut(&neighbour) {
-                    *watched = Watched {
-                        has_answered: true,
-                        ..Watched::default()
+            Event::ProbeSucceeded(neighbour) => {
+                if let Some(state) = self.neighbours.get_mut(&neighbour) {
+                    *state = NeighbourState {
+                        has_responded: true,
+                        ..NeighbourState::default()
                     };
                 }
             }
-            Event::Unanswered(neighbour, sign) => {
-                if let Some(watched) = self.watched.get_mut(&neighbour) {
-                    (watched.is_asked, watched.is_port_closed) = (false, sign == FailureKind::ClosedPort);
+            Event::ProbeFailed(neighbour, kind) => {
+                if let Some(state) = self.neighbours.get_mut(&neighbour) {
+                    (state.probe_in_flight, state.is_port_closed) = (false, kind == FailureKind::ClosedPort);
                 }
             }
-            Event::Tick if self.ask_at <= now => effects = self.ask(now),
+            Event::Tick if self.next_probe_at <= now => effects = self.send_probes(now),
             Event::Tick => {}
         }
-        effects.extend(self.testify(now));
+        effects.extend(self.maybe_report(now));
         effects
     }
 
-    fn ask(&mut self, now: Moment) -> Vec<Effect> {
-        self.ask_at = now.after(ASK_EVERY);
+    fn send_probes(&mut self, now: Moment) -> Vec<Effect> {
+        self.next_probe_at = now.after(PROBE_INTERVAL);
         let mut effects = Vec::new();
-        for (neighbour, watched) in self.watched.iter_mut().filter(|(_, it)| !it.is_asked) {
-            watched.is_asked = true;
-            watched.unanswered_since.get_or_insert(self.awake);
-            effects.push(Effect::Ask(*neighbour));
+        for (neighbour, state) in self.neighbours.iter_mut().filter(|(_, it)| !it.probe_in_flight) {
+            state.probe_in_flight = true;
+            state.unresponsive_since.get_or_insert(self.uptime);
+            effects.push(Effect::Probe(*neighbour));
         }
         effects
     }
 
     /// A doubt that begins or ends is told at once, and in between again and again: the controller goes by what was said
     /// last, and adds no time of its own.
-    fn testify(&mut self, now: Moment) -> Option<Effect> {
-        let testimony = self.testimony();
-        let signs = |all: &[WitnessReport]| -> Vec<(BrokerId, FailureKind)> {
+    fn maybe_report(&mut self, now: Moment) -> Option<Effect> {
+        let witness_reports = self.witness_reports();
+        let kinds = |all: &[WitnessReport]| -> Vec<(BrokerId, FailureKind)> {
             all.iter()
                 .filter_map(|it| Some((it.broker, it.suspicion?.kind)))
                 .collect()
         };
-        let is_due = self.is_in_a_hurry(&testimony) && self.tell_at <= now;
-        let is_urgent = is_due || signs(&testimony) != signs(&self.told);
+        let is_due = self.has_recent_suspicion(&witness_reports) && self.next_report_at <= now;
+        let is_urgent = is_due || kinds(&witness_reports) != kinds(&self.last_reports);
         if is_urgent {
-            self.tell_at = now.after(TELL_EVERY);
-        } else if testimony == self.told {
+            self.next_report_at = now.after(REPORT_INTERVAL);
+        } else if witness_reports == self.last_reports {
             return None;
         }
-        self.told.clone_from(&testimony);
-        Some(Effect::Testify { testimony, is_urgent })
+        self.last_reports.clone_from(&witness_reports);
+        Some(Effect::Report {
+            witness_reports,
+            is_urgent,
+        })
     }
 
-    fn testimony(&self) -> Vec<WitnessReport> {
-        let doubt = |watched: &Watched| {
-            let lasts = self.awake - watched.unanswered_since?;
-            match watched.is_port_closed {
+    fn witness_reports(&self) -> Vec<WitnessReport> {
+        let suspicion = |state: &NeighbourState| {
+            let duration = self.uptime - state.unresponsive_since?;
+            match state.is_port_closed {
                 true => Some(Suspicion {
                     kind: FailureKind::ClosedPort,
-                    duration: lasts,
+                    duration,
                 }),
-                false => (lasts >= DOUBT_AFTER).then_some(Suspicion {
+                false => (duration >= SUSPECT_AFTER).then_some(Suspicion {
                     kind: FailureKind::Unresponsive,
-                    duration: lasts,
+                    duration,
                 }),
             }
         };
-        let known = self.watched.iter().filter(|(_, watched)| watched.has_answered);
+        let known = self.neighbours.iter().filter(|(_, state)| state.has_responded);
         known
-            .map(|(&(broker, epoch), watched)| WitnessReport {
+            .map(|(&(broker, epoch), state)| WitnessReport {
                 broker,
                 epoch,
-                suspicion: doubt(watched),
+                suspicion: suspicion(state),
             })
             .collect()
     }
 
-    fn is_in_a_hurry(&self, testimony: &[WitnessReport]) -> bool {
-        testimony
+    fn has_recent_suspicion(&self, witness_reports: &[WitnessReport]) -> bool {
+        witness_reports
             .iter()
             .filter_map(|it| it.suspicion)
-            .any(|doubt| doubt.duration < self.hurry_max)
+            .any(|suspicion| suspicion.duration < self.urgent_window)
     }
 }

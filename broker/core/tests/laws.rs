@@ -2,15 +2,15 @@
 
 mod model;
 
-use broker_core::fetch::divergence;
-use broker_core::fetcher::truncation_point;
+use broker_core::fetch::diverging_epoch;
+use broker_core::fetcher::truncation_offset;
 use ids::LeaderEpoch;
 use model::log::{Log, Record};
-use model::{World, connection, moves};
+use model::{World, actions, connection};
 use proptest::prelude::*;
 
 /// Plants the fault that the environment names, if any.
-fn plant() {
+fn select_mutant() {
     #[cfg(feature = "mutants")]
     if let Ok(name) = std::env::var("MILLRACE_MUTANT") {
         assert!(broker_core::mutants::select(&name), "there is no mutant {name}");
@@ -19,7 +19,7 @@ fn plant() {
 
 /// A log that begins with `common` and goes on under epochs of its own: of two that part, one leads in the even and one
 /// in the odd ones.
-fn parted(common: &[Record], steps: &[u8], own: i32) -> Log {
+fn diverged_log(common: &[Record], steps: &[u8], own: i32) -> Log {
     let mut log = Log::default();
     common.iter().for_each(|record| log.append(*record));
     let mut epoch = common.last().map_or(0, |(epoch, _)| epoch.0) / 2 * 2 + 2 + own;
@@ -32,20 +32,30 @@ fn parted(common: &[Record], steps: &[u8], own: i32) -> Log {
 }
 
 /// Cuts a follower back as its leader's answers tell, until the histories agree; how often it was cut.
-fn cut_back(follower: &mut Log, leader: &Log) -> Result<usize, String> {
-    for cuts in 0.. {
+fn truncate_to_leader(follower: &mut Log, leader: &Log) -> Result<usize, String> {
+    for truncations in 0.. {
         let Some(last) = follower.last_epoch() else {
-            return Ok(cuts);
+            return Ok(truncations);
         };
-        let asked = follower.end();
-        let answer = divergence(last, asked.0, leader.end_of(last), leader.start(), leader.end());
-        let Some(theirs) = answer.map_err(|refusal| refusal.to_string())? else {
-            return Ok(cuts);
+        let requested = follower.end();
+        let response = diverging_epoch(
+            last,
+            requested.0,
+            leader.end_offset_for_epoch(last),
+            leader.start(),
+            leader.end(),
+        );
+        let Some(leader_end) = response.map_err(|refusal| refusal.to_string())? else {
+            return Ok(truncations);
         };
-        let to = truncation_point(theirs, follower.end_of(theirs.epoch), asked);
-        if asked <= to {
+        let to = truncation_offset(
+            leader_end,
+            follower.end_offset_for_epoch(leader_end.epoch),
+            requested,
+        );
+        if requested <= to {
             return Err(format!(
-                "a cut to {theirs:?} takes nothing off a log that ends at {asked}"
+                "a cut to {leader_end:?} takes nothing off a log that ends at {requested}"
             ));
         }
         follower.truncate(to);
@@ -55,11 +65,11 @@ fn cut_back(follower: &mut Log, leader: &Log) -> Result<usize, String> {
 
 /// So many cases at least; `PROPTEST_CASES` asks for more.
 fn config(cases: u32) -> ProptestConfig {
-    let asked_for = ProptestConfig::default();
+    let configured = ProptestConfig::default();
     ProptestConfig {
-        cases: asked_for.cases.max(cases),
+        cases: configured.cases.max(cases),
         failure_persistence: None,
-        ..asked_for
+        ..configured
     }
 }
 
@@ -69,12 +79,12 @@ proptest! {
     /// F-22 to F-35 together: whatever happens, an in-sync replica holds all that was ever shown, what was shown never
     /// changes, and healed replicas come to hold the same log, all of it committed.
     #[test]
-    fn nothing_shown_is_lost_and_logs_converge(min_in_sync in 1..3usize, script in moves(80)) {
-        let mut world = World::new(min_in_sync);
+    fn nothing_shown_is_lost_and_logs_converge(min_isr in 1..3usize, script in actions(80)) {
+        let mut world = World::new(min_isr);
         for one in script {
-            world.make(one).map_err(TestCaseError::fail)?;
+            world.apply(one).map_err(TestCaseError::fail)?;
         }
-        world.settle().map_err(TestCaseError::fail)?;
+        world.heal_and_converge().map_err(TestCaseError::fail)?;
     }
 
     /// F-23: a follower whose history parts from its leader's is cut back, however often epochs changed on both sides,
@@ -82,24 +92,24 @@ proptest! {
     #[test]
     fn a_diverged_follower_comes_to_hold_what_its_leader_holds(
         common in prop::collection::vec(0..2u8, 0..6),
-        mine in prop::collection::vec(0..3u8, 0..6),
-        theirs in prop::collection::vec(0..3u8, 0..6),
+        own_log in prop::collection::vec(0..3u8, 0..6),
+        leader_end in prop::collection::vec(0..3u8, 0..6),
     ) {
-        plant();
+        select_mutant();
         let mut epoch = 0;
         let common: Vec<Record> = (1000..).zip(common).map(|(value, step)| {
             epoch += i32::from(step);
             (LeaderEpoch(epoch), value)
         }).collect();
-        let (mut follower, mut leader) = (parted(&common, &mine, 0), parted(&common, &theirs, 1));
+        let (mut follower, mut leader) = (diverged_log(&common, &own_log, 0), diverged_log(&common, &leader_end, 1));
         leader.epoch_started(LeaderEpoch(100), leader.end());
 
-        cut_back(&mut follower, &leader).map_err(TestCaseError::fail)?;
+        truncate_to_leader(&mut follower, &leader).map_err(TestCaseError::fail)?;
 
-        let held = follower.records.len();
-        prop_assert!(common.len() <= held, "what both have was cut off");
+        let current = follower.records.len();
+        prop_assert!(common.len() <= current, "what both have was cut off");
         prop_assert!(
-            leader.records.get(..held) == Some(&follower.records[..]),
+            leader.records.get(..current) == Some(&follower.records[..]),
             "a follower holds what its leader does not have"
         );
     }

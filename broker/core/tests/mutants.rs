@@ -7,17 +7,17 @@ mod model;
 use std::sync::{Mutex, PoisonError};
 
 use broker_core::mutants;
-use model::{World, connection, moves};
+use model::{World, actions, connection};
 use proptest::prelude::*;
 use proptest::test_runner::{TestError, TestRunner};
 
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
 /// The first failure that a law reports while `mutant` is alive.
-fn caught<S: Strategy>(
+fn first_failure<S: Strategy>(
     mutant: &str,
     strategy: &S,
-    law: impl Fn(S::Value) -> Result<(), String>,
+    property: impl Fn(S::Value) -> Result<(), String>,
 ) -> Option<String> {
     let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     assert!(mutants::select(mutant), "this build has the mutant {mutant}");
@@ -31,52 +31,57 @@ fn caught<S: Strategy>(
         config,
         proptest::test_runner::TestRng::deterministic_rng(Default::default()),
     );
-    let verdict = runner.run(strategy, |value| law(value).map_err(TestCaseError::fail));
+    let result = runner.run(strategy, |value| property(value).map_err(TestCaseError::fail));
     mutants::deselect();
-    match verdict {
+    match result {
         Ok(()) => None,
         Err(TestError::Fail(reason, _)) => Some(reason.message().to_owned()),
         Err(TestError::Abort(reason)) => panic!("{reason}"),
     }
 }
 
-fn replication((min_in_sync, script): (usize, Vec<model::Move>)) -> Result<(), String> {
-    let mut world = World::new(min_in_sync);
-    script.into_iter().try_for_each(|one| world.make(one))?;
-    world.settle()
+fn replication((min_isr, script): (usize, Vec<model::Action>)) -> Result<(), String> {
+    let mut world = World::new(min_isr);
+    script.into_iter().try_for_each(|one| world.apply(one))?;
+    world.heal_and_converge()
 }
 
 #[test]
 fn a_watermark_that_ignores_the_minimum_is_caught() {
-    let law = caught("watermark_ignores_min_isr", &(2..3usize, moves(80)), replication).unwrap();
+    let property = first_failure(
+        "watermark_ignores_min_isr",
+        &(2..3usize, actions(80)),
+        replication,
+    )
+    .unwrap();
     assert!(
-        law.contains("no watermark moves below min.insync.replicas"),
-        "{law}"
+        property.contains("no watermark moves below min.insync.replicas"),
+        "{property}"
     );
 }
 
 #[test]
 fn a_truncation_that_keeps_one_record_too_many_is_caught() {
-    assert!(caught("truncate_one_too_few", &(1..3usize, moves(80)), replication).is_some());
+    assert!(first_failure("truncate_one_too_few", &(1..3usize, actions(80)), replication).is_some());
 }
 
 #[test]
 fn a_follower_that_joins_below_the_watermark_is_caught() {
-    let law = caught(
+    let property = first_failure(
         "isr_expanded_below_watermark",
-        &(1..3usize, moves(80)),
+        &(1..3usize, actions(80)),
         replication,
     )
     .unwrap();
     assert!(
-        law.contains("an in-sync replica holds all that is committed"),
-        "{law}"
+        property.contains("an in-sync replica holds all that is committed"),
+        "{property}"
     );
 }
 
 #[test]
 fn a_missing_barrier_is_caught() {
-    let law = |script: Vec<connection::Step>| connection::check(&script);
-    let law = caught("barrier_missing_in_pipeline", &connection::script(120), law).unwrap();
-    assert!(law.contains("barrier"), "{law}");
+    let property = |script: Vec<connection::Step>| connection::check(&script);
+    let property = first_failure("barrier_missing_in_pipeline", &connection::script(120), property).unwrap();
+    assert!(property.contains("barrier"), "{property}");
 }

@@ -10,8 +10,10 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::login::Admission;
-use broker_core::pipeline::{Effect, Ending, Event, Kind, Limits, Overlap, Pipeline, RequestId};
+use broker_core::login::SessionDecision;
+use broker_core::pipeline::{
+    Effect, Event, Pipeline, PipelineLimits, Pipelining, RequestId, RequestKind, RequestOutcome,
+};
 use bytes::Bytes;
 use futures::FutureExt;
 use ids::Moment;
@@ -155,7 +157,7 @@ pub async fn serve(
             .unwrap_or_else(|| Inbox::of_requests(frame_bytes_max, room))
             .accepting(frame_bytes_max),
         quotas: ClientQuotas::default(),
-        pipeline: Pipeline::new(Overlap::Produce(Limits::default())),
+        pipeline: Pipeline::new(Pipelining::Produce(PipelineLimits::default())),
         arrived: VecDeque::new(),
         at_work: Few::new(),
         stages: Vec::new(),
@@ -237,7 +239,7 @@ impl Connection {
             return None;
         }
         let first_byte = *self.first_byte.get_or_insert(self.read_at);
-        if self.muted_until.is_some() || !self.pipeline.wants_request() {
+        if self.muted_until.is_some() || !self.pipeline.can_read_request() {
             return None;
         }
         let (mut kept, mut size) = (None, 0);
@@ -257,7 +259,11 @@ impl Connection {
         let is_produce = request
             .as_ref()
             .is_some_and(|(header, _)| header.api_key == ApiKey::Produce);
-        let kind = if is_produce { Kind::Produce } else { Kind::Barrier };
+        let kind = if is_produce {
+            RequestKind::Produce
+        } else {
+            RequestKind::Barrier
+        };
         let bytes = request.as_ref().map_or(0, |(_, body)| body.remaining());
         let mut meter = request
             .as_ref()
@@ -270,7 +276,7 @@ impl Connection {
             first_byte,
             at: self.read_at,
             request,
-            frame: kept.filter(|_| kind == Kind::Barrier),
+            frame: kept.filter(|_| kind == RequestKind::Barrier),
             meter,
             _queued: self.node.metrics.waiting.to_start(),
         });
@@ -316,7 +322,7 @@ impl Connection {
                 match effect {
                     Effect::Start(id) => {
                         if let Some(ending) = self.ending_at_the_desk().await? {
-                            events.push(Event::Ended(id, ending));
+                            events.push(Event::Completed(id, ending));
                             continue;
                         }
                         self.make_room_for_answer().await;
@@ -335,20 +341,20 @@ impl Connection {
     }
 
     /// How the next request ends where it is a matter of its client's login, and of no handler.
-    async fn ending_at_the_desk(&mut self) -> io::Result<Option<Ending>> {
+    async fn ending_at_the_desk(&mut self) -> io::Result<Option<RequestOutcome>> {
         let (Some(standing), Some(desk)) = (self.client.session.standing(), &self.desk) else {
             return Ok(None);
         };
         let next = self.arrived.front().and_then(|next| next.request.as_ref());
         let is_handshake = next.is_some_and(|(header, _)| header.api_key == ApiKey::SaslHandshake);
-        match standing.admit(is_handshake, self.node.now()) {
-            Admission::Serve => Ok(None),
-            Admission::Expired => {
+        match standing.check_request(is_handshake, self.node.now()) {
+            SessionDecision::Serve => Ok(None),
+            SessionDecision::Expired => {
                 desk.expired();
                 self.arrived.pop_front();
-                Ok(Some(Ending::Close))
+                Ok(Some(RequestOutcome::Close))
             }
-            Admission::LogInAgain => {
+            SessionDecision::Reauthenticate => {
                 let request = self.arrived.pop_front().and_then(|next| next.request);
                 let request = request.expect("it is a handshake");
                 let mut guest = Guest {
@@ -358,10 +364,10 @@ impl Connection {
                     client: &self.client,
                 };
                 let Some(session) = desk.receive_again(&mut guest, request).await? else {
-                    return Ok(Some(Ending::Close));
+                    return Ok(Some(RequestOutcome::Close));
                 };
                 self.client.session = Arc::new(session);
-                Ok(Some(Ending::Silence))
+                Ok(Some(RequestOutcome::NoResponse))
             }
         }
     }
@@ -430,7 +436,7 @@ impl Connection {
         let arrived = self.arrived.pop_front().expect("only what arrived is started");
         assert!(arrived.id == id, "requests start in the order of arrival");
         let Some((header, body)) = arrived.request else {
-            return Some(Event::Ended(id, Ending::Close));
+            return Some(Event::Completed(id, RequestOutcome::Close));
         };
         self.frame = arrived.frame;
         let mut stages = Stages::arrived(header.api_key, header.api_version, arrived.at);
@@ -504,13 +510,13 @@ impl Connection {
                     stages.appending = response.appending.as_deref().copied();
                 });
                 self.answers.push((id, response));
-                Event::Ended(id, Ending::Answer)
+                Event::Completed(id, RequestOutcome::Respond)
             }
             Answer::Nothing => {
                 self.done(id, None);
-                Event::Ended(id, Ending::Silence)
+                Event::Completed(id, RequestOutcome::NoResponse)
             }
-            Answer::Close => Event::Ended(id, Ending::Close),
+            Answer::Close => Event::Completed(id, RequestOutcome::Close),
         }
     }
 
@@ -526,7 +532,7 @@ impl Connection {
         let now = self.node.clock.now();
         let muted = self.muted_until.map(|until| until.since(now));
         let is_muted = muted.is_some();
-        let may_read = !self.peer_is_done && (is_muted || self.pipeline.wants_request());
+        let may_read = !self.peer_is_done && (is_muted || self.pipeline.can_read_request());
         let is_quiet = self.pipeline.pending() == 0;
         tokio::select! {
             biased;

@@ -7,7 +7,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::login::{Framing, Heard, Login, Standing, Step, lifetime};
+use broker_core::login::{
+    FrameKind, SaslAction, SaslFraming, SaslServerState, SaslSession, session_lifetime,
+};
 use bytes::Bytes;
 use ids::Moment;
 use metadata::config::SaslMechanism;
@@ -48,7 +50,7 @@ pub type Request = (RequestHeader, Reader);
 
 /// A frame: what it is to the order of a login, and what is needed to answer it.
 struct Frame {
-    heard: Heard,
+    heard: FrameKind,
     /// A raw token has no header.
     header: Option<RequestHeader>,
     body: Reader,
@@ -64,10 +66,10 @@ enum Said {
 /// A login as far as it is.
 pub struct Talk<'a> {
     server: &'a Arc<SaslServer>,
-    login: Login,
+    login: SaslServerState,
     exchange: Option<ServerExchange>,
     /// The mechanism and the user of a connection that is in already.
-    before: Option<(&'a Standing, Arc<Peer>)>,
+    before: Option<(&'a SaslSession, Arc<Peer>)>,
     began: Moment,
 }
 
@@ -77,7 +79,9 @@ impl<'a> Talk<'a> {
         let standing = client.session.standing();
         Talk {
             server,
-            login: standing.map_or_else(Login::first, |standing| Login::again(standing.mechanism)),
+            login: standing.map_or_else(SaslServerState::initial, |standing| {
+                SaslServerState::for_reauthentication(standing.mechanism)
+            }),
             exchange: None,
             before: standing.map(|standing| (standing, client.session.peer())),
             began: now,
@@ -138,9 +142,9 @@ impl<'a> Talk<'a> {
 
     fn parse(&self, frame: Bytes) -> Result<Frame, Why> {
         let mut body = Reader::new(frame.clone());
-        if self.login.framing() == Framing::Raw {
+        if self.login.framing() == SaslFraming::Raw {
             return Ok(Frame {
-                heard: Heard::Token,
+                heard: FrameKind::Token,
                 header: None,
                 body,
                 said: Said::Token(frame),
@@ -159,7 +163,7 @@ impl<'a> Talk<'a> {
         let again = body.clone();
         let (heard, said) = match header.api_key {
             // Versions that are not served have an answer too.
-            ApiKey::ApiVersions => (Heard::Versions, Said::Other),
+            ApiKey::ApiVersions => (FrameKind::ApiVersions, Said::Other),
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate if !is_known => {
                 return Err(no_client(format!(
                     "it asks for version {version} of {}",
@@ -169,22 +173,22 @@ impl<'a> Talk<'a> {
             ApiKey::SaslHandshake => {
                 let asked = SaslHandshakeRequest::decode(version, &mut body).map_err(unreadable)?;
                 let mechanism = SaslMechanism::from_name(&asked.mechanism);
-                let heard = Heard::Handshake {
+                let heard = FrameKind::Handshake {
                     mechanism: mechanism
                         .filter(|mechanism| self.server.settings().mechanisms.contains(mechanism)),
                     framing: if version.0 == 0 {
-                        Framing::Raw
+                        SaslFraming::Raw
                     } else {
-                        Framing::Requests
+                        SaslFraming::Requests
                     },
                 };
                 (heard, Said::Mechanism(asked.mechanism))
             }
             ApiKey::SaslAuthenticate => {
                 let asked = SaslAuthenticateRequest::decode(version, &mut body).map_err(unreadable)?;
-                (Heard::Token, Said::Token(asked.auth_bytes))
+                (FrameKind::Token, Said::Token(asked.auth_bytes))
             }
-            _ => (Heard::Other, Said::Other),
+            _ => (FrameKind::Other, Said::Other),
         };
         Ok(Frame {
             heard,
@@ -196,13 +200,15 @@ impl<'a> Talk<'a> {
 
     /// The answer, and who is in once it is sent.
     fn answer(&mut self, guest: &Guest<'_>, frame: Frame) -> Result<(Response, Option<Session>), Farewell> {
-        let step = self.login.hear(frame.heard);
+        let step = self.login.on_frame(frame.heard);
         let Frame {
             header, body, said, ..
         } = frame;
         match (step, header, said) {
-            (Step::TellVersions, Some(header), _) => Ok((self.versions(guest, &header, body)?, None)),
-            (Step::Begin(mechanism), Some(header), _) => {
+            (SaslAction::SendApiVersions, Some(header), _) => {
+                Ok((self.versions(guest, &header, body)?, None))
+            }
+            (SaslAction::AcceptMechanism(mechanism), Some(header), _) => {
                 self.exchange = match self.before {
                     None => self.server.start(mechanism.name()),
                     Some(_) => self.server.start_reauthentication(mechanism.name()),
@@ -210,7 +216,7 @@ impl<'a> Talk<'a> {
                 let welcome = self.mechanisms(&header, ErrorCode::NONE);
                 Ok((sent(welcome)?, None))
             }
-            (Step::NoSuchMechanism, Some(header), Said::Mechanism(asked)) => {
+            (SaslAction::UnsupportedMechanism, Some(header), Said::Mechanism(asked)) => {
                 let enabled = self.enabled().join(", ");
                 let why = format!(
                     "it wants to log in by {}, and sasl.enabled.mechanisms has {enabled}",
@@ -219,12 +225,14 @@ impl<'a> Talk<'a> {
                 let answer = self.mechanisms(&header, ErrorCode::UNSUPPORTED_SASL_MECHANISM);
                 Err(Farewell::refused(answer, "mechanism", why))
             }
-            (Step::Judge, header, Said::Token(token)) => self.judge(guest, header.as_ref(), &token),
-            (Step::OtherMechanism { before }, header, _) => {
+            (SaslAction::EvaluateToken, header, Said::Token(token)) => {
+                self.judge(guest, header.as_ref(), &token)
+            }
+            (SaslAction::MechanismMismatch { previous: before }, header, _) => {
                 let why = format!("whoever is in by {} logs in again by it", before.name());
                 Err(refused(header.as_ref(), why.clone(), why))
             }
-            (Step::OutOfTurn, Some(header), _) => {
+            (SaslAction::IllegalState, Some(header), _) => {
                 let why = format!(
                     "it sends {} before it has logged in; its security.protocol should be {}",
                     header.api_key,
@@ -253,7 +261,7 @@ impl<'a> Talk<'a> {
         let response = sent(answer)?;
         let is_refusal = response.errors().iter().any(|(code, _)| code.is_error());
         if !is_refusal {
-            self.login.versions_told();
+            self.login.on_api_versions_sent();
         }
         Ok(response)
     }
@@ -292,11 +300,11 @@ impl<'a> Talk<'a> {
                 self.expect_same(header, &principal)?;
                 let token = ends.map(|ends| until(ends.0, clock.wall().0));
                 let configured = self.server.settings().session_lifetimes.get(&mechanism);
-                let lasts = lifetime(token, configured.copied());
-                let standing = Standing {
+                let lasts = session_lifetime(token, configured.copied());
+                let standing = SaslSession {
                     mechanism,
-                    ends: lasts.map(|lasts| guest.node.now().after(lasts)),
-                    again_at: self.before.as_ref().map(|_| self.began),
+                    expires_at: lasts.map(|lasts| guest.node.now().after(lasts)),
+                    last_reauth_at: self.before.as_ref().map(|_| self.began),
                 };
                 let peer = Peer {
                     principal,

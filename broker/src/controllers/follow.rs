@@ -6,7 +6,9 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use broker_core::follow::{Effect, Event, Fault, Follower, Lineage, Piece, Place, StreamId};
+use broker_core::follow::{
+    ChunkPosition, Effect, Event, Lineage, LoaderFault, MetadataLoader, SnapshotChunk, StreamId,
+};
 use broker_core::lanes;
 use ids::{ControllerId, MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
@@ -36,7 +38,7 @@ enum Incoming {
 /// Follows the metadata until the node stops.
 pub struct Following {
     node: Arc<Node>,
-    follower: Follower,
+    follower: MetadataLoader,
     lanes: Vec<LaneHandle>,
     lane_count: NonZeroUsize,
     session: UnboundedSender<Told>,
@@ -52,7 +54,7 @@ impl Following {
     /// A follower that has not begun. The session is told how far every lane is, and who is active.
     pub fn new(
         node: Arc<Node>,
-        follower: Follower,
+        follower: MetadataLoader,
         lanes: Vec<LaneHandle>,
         session: UnboundedSender<Told>,
     ) -> Following {
@@ -98,7 +100,7 @@ impl Following {
         }
     }
 
-    fn carry_out(&mut self, effect: Effect) -> Result<(), Fault> {
+    fn carry_out(&mut self, effect: Effect) -> Result<(), LoaderFault> {
         match effect {
             Effect::Open {
                 stream,
@@ -106,16 +108,16 @@ impl Following {
                 last_term,
             } => self.open(stream, next_offset, last_term),
             Effect::Close { .. } => self.close(),
-            Effect::ClusterKnown(cluster_id) => info!(%cluster_id, "cluster known"),
+            Effect::ClusterIdLearned(cluster_id) => info!(%cluster_id, "cluster known"),
             Effect::Publish { before, after } => self.publish(&before, &after),
             // Whoever listens lives as long as the node.
             Effect::Applied(offset) => {
                 self.node.applied(offset);
                 let _ = self.session.send(Told::Applied(offset));
             }
-            Effect::ActiveIs(active) => debug!(%active, "active controller"),
-            Effect::ActiveChanged(active) => drop(self.session.send(Told::OtherIsActive(active))),
-            Effect::LineageDiffers { held } => {
+            Effect::ActiveController(active) => debug!(%active, "active controller"),
+            Effect::ActiveControllerChanged(active) => drop(self.session.send(Told::OtherIsActive(active))),
+            Effect::LineageDiffers { current: held } => {
                 error!(
                     next_offset = held.next_offset.0,
                     term = held.last_term.0,
@@ -171,9 +173,9 @@ impl Following {
             self.node.throttle_by(after);
         }
         let configured = configured_min_in_sync(&self.node.config);
-        let mut shares: Vec<Vec<lanes::Action>> = vec![Vec::new(); self.lanes.len()];
-        for action in lanes::plan(before, after, self.node.id, configured) {
-            shares[lanes::lane_of(action.partition(), self.lane_count)].push(action);
+        let mut shares: Vec<Vec<lanes::ReplicaChange>> = vec![Vec::new(); self.lanes.len()];
+        for action in lanes::replica_changes(before, after, self.node.id, configured) {
+            shares[lanes::lane_for(action.partition(), self.lane_count)].push(action);
         }
         for (index, actions) in shares.into_iter().enumerate() {
             let (sender, next_offset) = (self.sender.clone(), after.next_offset);
@@ -256,14 +258,18 @@ fn translated(node: &Node, stream: StreamId, event: v1::follow_event::Event) -> 
             };
             let records: Result<Vec<Record>, _> =
                 piece.records.iter().map(|bytes| Record::decode(bytes)).collect();
-            let place = if piece.last { Place::Last } else { Place::Inner };
+            let place = if piece.last {
+                ChunkPosition::Last
+            } else {
+                ChunkPosition::Intermediate
+            };
             match records {
                 Ok(records) => Incoming::Core(Event::Snapshot {
                     stream,
-                    piece: Piece {
+                    chunk: SnapshotChunk {
                         header,
                         records,
-                        place,
+                        position: place,
                     },
                 }),
                 Err(error) => Incoming::Undecodable(error),

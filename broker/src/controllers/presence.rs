@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use broker_core::lifecycle::Presence;
+use broker_core::lifecycle::ProbeOutcome;
 use futures::future::select_ok;
 use metadata::config::split_host_port;
 use net::dial;
@@ -13,7 +13,7 @@ use super::{Controllers, PATIENCE};
 
 impl Controllers {
     /// Dials every address that is known, all at once.
-    pub async fn presence(&self) -> Presence {
+    pub async fn presence(&self) -> ProbeOutcome {
         let mut addresses: BTreeSet<String> = self.configured.iter().cloned().collect();
         addresses.extend(self.state.lock().addresses.values().cloned());
         addresses.extend(self.state.lock().more.iter().cloned());
@@ -25,8 +25,8 @@ impl Controllers {
             })
         });
         match select_ok(dials).await {
-            Ok(_) => Presence::Somebody,
-            Err(()) => Presence::Nobody,
+            Ok(_) => ProbeOutcome::Reachable,
+            Err(()) => ProbeOutcome::Unreachable,
         }
     }
 }
@@ -53,8 +53,8 @@ mod tests {
             port: socket.local_addr().unwrap().port(),
         };
         let controllers = Controllers::new(&[address(&stopped), address(&hangs)], None);
-        assert_eq!(controllers.presence().await, Presence::Nobody);
+        assert_eq!(controllers.presence().await, ProbeOutcome::Unreachable);
         let _listener = hangs.listen(1).unwrap();
-        assert_eq!(controllers.presence().await, Presence::Somebody);
+        assert_eq!(controllers.presence().await, ProbeOutcome::Reachable);
     }
 }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::lifecycle::{
-    Cause, Effect, Event, Fencing, Heartbeat, HeartbeatAnswer, Lifecycle, Presence, Refusal, Wish,
-    other_leaves,
+    BrokerHeartbeat, BrokerLifecycle, DesiredState, Effect, Event, Fencing, HeartbeatResult,
+    LifecycleRefusal, ProbeOutcome, StopCause, is_peer_shutting_down,
 };
 use broker_core::log_reports;
 use ids::{BrokerEpoch, ControllerId, DirectoryId, IncarnationId, MetadataOffset};
@@ -42,7 +42,7 @@ pub enum Life {
     /// Unfenced for the first time: serve clients.
     Serving,
     /// Close the logs and end.
-    Ended(Cause),
+    Ended(StopCause),
 }
 
 enum Incoming {
@@ -50,7 +50,7 @@ enum Incoming {
     Stream(u64, Event),
     Told(Told),
     /// What the look for controllers showed.
-    Looked(Presence),
+    Looked(ProbeOutcome),
 }
 
 struct Stream {
@@ -61,7 +61,7 @@ struct Stream {
 /// The session until the broker's life ends.
 pub struct Session {
     node: Arc<Node>,
-    lifecycle: Lifecycle,
+    lifecycle: BrokerLifecycle,
     incarnation: IncarnationId,
     life: watch::Sender<Life>,
     sender: UnboundedSender<Incoming>,
@@ -78,7 +78,7 @@ impl Session {
     /// A life that has not begun, and the way to tell it something.
     pub fn new(
         node: Arc<Node>,
-        lifecycle: Lifecycle,
+        lifecycle: BrokerLifecycle,
         incarnation: IncarnationId,
         life: watch::Sender<Life>,
     ) -> Session {
@@ -141,13 +141,13 @@ impl Session {
                     Some(Incoming::Told(Told::DirectoryFailed(directory))) => Event::DirectoryFailed(directory),
                     Some(Incoming::Told(Told::DirectoriesFull(full))) => Event::DirectoriesFull(full),
                     Some(Incoming::Told(Told::EveryDirectoryFailed)) => Event::EveryDirectoryFailed,
-                    Some(Incoming::Told(Told::OtherIsActive(active))) => Event::OtherIsActive(active),
+                    Some(Incoming::Told(Told::OtherIsActive(active))) => Event::ActiveControllerChanged(active),
                     Some(Incoming::Told(Told::Testimony { testimony, is_urgent })) => {
                         self.testimony = testimony;
-                        if is_urgent { Event::News } else { continue }
+                        if is_urgent { Event::HeartbeatNeeded } else { continue }
                     }
-                    Some(Incoming::Told(Told::ShutdownAsked)) => Event::ShutdownAsked,
-                    Some(Incoming::Looked(presence)) => Event::LookedForControllers(presence),
+                    Some(Incoming::Told(Told::ShutdownAsked)) => Event::ShutdownRequested,
+                    Some(Incoming::Looked(presence)) => Event::ControllersProbed(presence),
                     None => return,
                 },
                 () = tokio::time::sleep(next.since(self.node.now())) => Event::Tick,
@@ -159,7 +159,7 @@ impl Session {
     /// What the controller must hear at once, now that every lane has applied the metadata below an offset.
     fn news_of_applied(&mut self, offset: MetadataOffset) -> Option<Event> {
         let (node, image) = (&self.node, Arc::clone(&self.node.published.load().image));
-        let leaves = other_leaves(&image, node.id).then_some(Event::OtherLeaves);
+        let leaves = is_peer_shutting_down(&image, node.id).then_some(Event::PeerShuttingDown);
         if offset < image.next_offset {
             return leaves;
         }
@@ -175,16 +175,19 @@ impl Session {
                 "cordoned.log.dirs keeps no replica away until the levels are finalised: `millrace features upgrade`"
             );
         }
-        leaves.or((has_other_cordon || log_reports::is_news(&before, &image, node.id)).then_some(Event::News))
+        leaves.or(
+            (has_other_cordon || log_reports::needs_immediate_report(&before, &image, node.id))
+                .then_some(Event::HeartbeatNeeded),
+        )
     }
 
     async fn carry_out(&mut self, effect: Effect) -> Option<Event> {
         match effect {
             Effect::OpenSession(prefer) => self.open(prefer),
             Effect::CloseSession => self.close(),
-            Effect::LookForControllers => self.look(),
+            Effect::ProbeControllers => self.look(),
             Effect::Register => self.say(Says::Register(self.registration())).await,
-            Effect::Heartbeat(heartbeat) if heartbeat.wish == Wish::ShutDown => {
+            Effect::Heartbeat(heartbeat) if heartbeat.desired_state == DesiredState::ShutDown => {
                 let led = self.node.partitions.led();
                 info!(led, "waiting to be let go");
                 self.say(Says::Heartbeat(self.words_of(&heartbeat))).await;
@@ -294,14 +297,14 @@ impl Session {
         }
     }
 
-    fn words_of(&self, heartbeat: &Heartbeat) -> v1::Heartbeat {
+    fn words_of(&self, heartbeat: &BrokerHeartbeat) -> v1::Heartbeat {
         let (node, image) = (&self.node, &self.node.published.load().image);
         let texts = |ids: Vec<DirectoryId>| v1::Directories {
             ids: ids.iter().map(ToString::to_string).collect(),
         };
         // One that is not ready may look at an old image, and asks a hundred times a second.
-        let is_ready = heartbeat.wish != Wish::StayFenced;
-        let wanted = is_ready.then(|| log_reports::wanted(image, node.id));
+        let is_ready = heartbeat.desired_state != DesiredState::StayFenced;
+        let wanted = is_ready.then(|| log_reports::partitions_to_report(image, node.id));
         let logs = wanted
             .into_iter()
             .flatten()
@@ -313,8 +316,8 @@ impl Session {
             broker: self.node.id.0,
             epoch: heartbeat.epoch.0,
             applied_end: heartbeat.applied_end.map_or(-1, |offset| offset.0),
-            want_fence: heartbeat.wish == Wish::StayFenced,
-            want_shutdown: heartbeat.wish == Wish::ShutDown,
+            want_fence: heartbeat.desired_state == DesiredState::StayFenced,
+            want_shutdown: heartbeat.desired_state == DesiredState::ShutDown,
             offline_directories: heartbeat
                 .offline_directories
                 .iter()
@@ -374,45 +377,47 @@ fn heard(node: &Node, address: &str, said: controller_says::Says) -> Event {
             node.controllers.answered();
             let timeout = node.settings.session_timeout;
             node.health.answered(node.clock.now(), timeout);
-            Event::HeartbeatAnswered(HeartbeatAnswer {
+            Event::HeartbeatResponse(HeartbeatResult {
                 is_caught_up: reply.is_caught_up,
                 is_fenced: reply.is_fenced,
                 should_shut_down: reply.should_shut_down,
             })
         }
-        Answer::Refused(refusal) => Event::Refused(refused(node, address, &refusal)),
+        Answer::Refused(refusal) => Event::Rejected(refused(node, address, &refusal)),
         Answer::Moved(moved) => {
             node.controllers.unlearn(address, moved.active.as_ref());
-            Event::Moved(moved.active.map(|active| ControllerId(active.id)))
+            Event::ControllerMoved(moved.active.map(|active| ControllerId(active.id)))
         }
     }
 }
 
-fn refused(node: &Node, address: &str, refusal: &v1::Refusal) -> Refusal {
+fn refused(node: &Node, address: &str, refusal: &v1::Refusal) -> LifecycleRefusal {
     match refusal.kind() {
         RefusalKind::NotActive => {
             node.controllers.unlearn(address, refusal.active.as_ref());
             let why = "it is not the active controller";
             node.controllers.unanswered(address, why, node.now());
-            Refusal::NotActive {
+            LifecycleRefusal::NotActive {
                 active: refusal.active.as_ref().map(|active| ControllerId(active.id)),
             }
         }
-        RefusalKind::StaleBrokerEpoch | RefusalKind::BrokerNotRegistered => Refusal::StaleBrokerEpoch,
+        RefusalKind::StaleBrokerEpoch | RefusalKind::BrokerNotRegistered => {
+            LifecycleRefusal::StaleBrokerEpoch
+        }
         RefusalKind::DuplicateBrokerRegistration => {
             warn!(why = %refusal.message, "another process holds this broker's id");
-            Refusal::DuplicateRegistration
+            LifecycleRefusal::DuplicateRegistration
         }
         RefusalKind::Unavailable => {
             node.controllers.unanswered(address, &refusal.message, node.now());
-            Refusal::Unexpected
+            LifecycleRefusal::Unexpected
         }
         RefusalKind::InconsistentClusterId
         | RefusalKind::InvalidRegistration
-        | RefusalKind::UnsupportedVersion => Refusal::Final(refusal.message.clone()),
+        | RefusalKind::UnsupportedVersion => LifecycleRefusal::Fatal(refusal.message.clone()),
         _ => {
             warn!(kind = ?refusal.kind(), why = %refusal.message, "the controller refuses");
-            Refusal::Unexpected
+            LifecycleRefusal::Unexpected
         }
     }
 }

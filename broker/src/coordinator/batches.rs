@@ -2,7 +2,7 @@
 //!
 //! Must not: append.
 
-use broker_core::coordinator::{Entry, Record};
+use broker_core::coordinator::{Record, WriteEntry};
 use broker_core::shard::{TOMBSTONES_BYTES_MAX, WriteId};
 use bytes::Bytes;
 use partition_log::TxnAppend;
@@ -48,13 +48,13 @@ impl Batches {
     ///
     /// # Errors
     /// When a text is too long for its field. The write is left out then.
-    pub fn add(&mut self, write: WriteId, entry: &Entry) -> Result<(), EncodeError> {
+    pub fn add(&mut self, write: WriteId, entry: &WriteEntry) -> Result<(), EncodeError> {
         let (batch, transaction) = match entry {
-            Entry::Records(records) => {
+            WriteEntry::Records(records) => {
                 self.join(write, &encode(records)?);
                 return Ok(());
             }
-            Entry::Staged(staging, records) => {
+            WriteEntry::TxnOffsets(staging, records) => {
                 let producer = ProducerState {
                     id: staging.producer.id.0,
                     epoch: staging.producer.epoch,
@@ -64,7 +64,7 @@ impl Batches {
                 append(&mut builder, self.wall_ms, &encode(records)?);
                 (built(builder), staging.guard.map(convert::guarded))
             }
-            Entry::Marker(marker) => {
+            WriteEntry::Marker(marker) => {
                 let (batch, part) = convert::marker_to_log(*marker, self.wall_ms);
                 (batch, Some(part))
             }

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
-use broker_core::coordinator::{Kind, Reply, Request, Shard, Unanswered};
-use broker_core::shard::{Outcome, WriteId};
-use broker_core::transaction::{Marked, Marking};
+use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply, Request, Shard};
+use broker_core::shard::{WriteId, WriteOutcome};
+use broker_core::transaction::{MarkerRequest, MarkerResult};
 use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::image::Image;
 use tokio::sync::oneshot;
@@ -21,7 +21,7 @@ pub struct Listing {
     /// Of each that serves.
     pub replies: Vec<Reply>,
     /// Why one does not.
-    pub unanswered: Option<Unanswered>,
+    pub unanswered: Option<CoordinatorUnavailable>,
 }
 
 /// What a post needs of the rest of its broker. None of it waits.
@@ -31,7 +31,7 @@ pub trait Surroundings: Send + Sync {
     /// An id that no producer has had, if one is at hand.
     fn producer_id(&self) -> Option<ProducerId>;
     /// Has markers written.
-    fn mark(&self, marking: Marking, back: WayBack);
+    fn mark(&self, marking: MarkerRequest, back: WayBack);
 }
 
 /// The way back to one post.
@@ -44,7 +44,7 @@ pub struct WayBack {
 
 impl WayBack {
     /// Tells what became of markers.
-    pub fn marked(&self, marked: Marked) {
+    pub fn marked(&self, marked: MarkerResult) {
         self.tell(Report::Marked(marked));
     }
 
@@ -59,12 +59,12 @@ pub enum Event {
     Ask {
         place: PartitionId,
         request: Request,
-        answer: oneshot::Sender<Result<Reply, Unanswered>>,
+        answer: oneshot::Sender<Result<Reply, CoordinatorUnavailable>>,
     },
-    List(Kind, oneshot::Sender<Listing>),
+    List(CoordinatorType, oneshot::Sender<Listing>),
     /// This broker leads the partition from now on; these topics there are.
     Lead {
-        kind: Kind,
+        kind: CoordinatorType,
         under: LeaderEpoch,
         hosted: Arc<Hosted>,
         image: Arc<Image>,
@@ -81,6 +81,6 @@ pub enum Event {
 pub enum Report {
     /// What its log adds up to; nothing where it cannot be read.
     Loaded(Option<Shard>),
-    Written(Vec<WriteId>, Outcome),
-    Marked(Marked),
+    Written(Vec<WriteId>, WriteOutcome),
+    Marked(MarkerResult),
 }

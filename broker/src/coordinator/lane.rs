@@ -8,8 +8,10 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
-use broker_core::coordinator::{self, Effect, Kind, Post, Request, Unanswered};
-use broker_core::shard::{ReplyId, Stamp};
+use broker_core::coordinator::{
+    self, CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Request,
+};
+use broker_core::shard::{Now, ReplyId};
 use broker_core::{group, transaction};
 use ids::{LeaderEpoch, Moment, PartitionId};
 use metadata::config::NodeConfig;
@@ -103,8 +105,8 @@ impl Lane {
         self.metrics.clock.now()
     }
 
-    fn stamp(&self) -> Stamp {
-        Stamp {
+    fn stamp(&self) -> Now {
+        Now {
             now: self.now(),
             wall_ms: self.metrics.clock.wall().0,
         }
@@ -112,7 +114,7 @@ impl Lane {
 
     /// When this thread should have gone on is long ago: the process, or the machine, stood still.
     fn excuse(&mut self, expected: Moment) {
-        let Some(late) = coordinator::pause(expected, self.now()) else {
+        let Some(late) = coordinator::detect_pause(expected, self.now()) else {
             return;
         };
         let late_ms = u64::try_from(late.as_millis()).unwrap_or(u64::MAX);
@@ -120,7 +122,9 @@ impl Lane {
             late_ms,
             "the group coordinator stood still; sessions are prolonged"
         );
-        self.slots.values_mut().for_each(|slot| slot.post.excuse(late));
+        self.slots
+            .values_mut()
+            .for_each(|slot| slot.post.postpone_timers(late));
     }
 
     fn next_tick(&self) -> Option<Moment> {
@@ -144,7 +148,7 @@ impl Lane {
                 match self.slots.get_mut(&place) {
                     Some(slot) => slot.ask(at, ReplyId(self.next_reply), request, answer),
                     // Whoever asked may have gone.
-                    None => drop(answer.send(Err(Unanswered::Elsewhere))),
+                    None => drop(answer.send(Err(CoordinatorUnavailable::NotCoordinator))),
                 }
             }
             Event::List(kind, answer) => drop(answer.send(self.list(at, kind))),
@@ -157,31 +161,31 @@ impl Lane {
             } => self.lead(kind, under, hosted, image, around),
             Event::Leave(place) => {
                 if let Some(slot) = self.slots.remove(&place) {
-                    info!(partition = %slot.hosted.name, epoch = slot.post.under().0, "{} coordinator unloaded", slot.kind.word());
+                    info!(partition = %slot.hosted.name, epoch = slot.post.leader_epoch().0, "{} coordinator unloaded", slot.kind.label());
                 }
             }
             Event::Report(place, under, report) => {
                 if let Some(slot) = self
                     .slots
                     .get_mut(&place)
-                    .filter(|slot| slot.post.under() == under)
+                    .filter(|slot| slot.post.leader_epoch() == under)
                 {
                     slot.take(at, report);
                 }
             }
             Event::TopicsDeleted(gone) => {
                 for slot in self.slots.values_mut() {
-                    let effects = slot.post.topics_deleted(&gone, at);
+                    let effects = slot.post.on_topics_deleted(&gone, at);
                     slot.carry_out(effects);
                 }
             }
         }
     }
 
-    fn list(&mut self, at: Stamp, kind: Kind) -> Listing {
+    fn list(&mut self, at: Now, kind: CoordinatorType) -> Listing {
         let request = match kind {
-            Kind::Groups => Request::Group(group::Request::List),
-            Kind::Transactions => Request::Transaction(transaction::Request::List),
+            CoordinatorType::Groups => Request::Group(group::Request::List),
+            CoordinatorType::Transactions => Request::Transaction(transaction::Request::List),
         };
         let reply = |effect| match effect {
             Effect::Reply(_, reply) => Some(reply),
@@ -190,7 +194,7 @@ impl Lane {
         let mut listing = Listing::default();
         for slot in self.slots.values_mut().filter(|slot| slot.kind == kind) {
             // Nobody else's question has this name.
-            match slot.post.asked(ReplyId(0), request.clone(), at) {
+            match slot.post.handle_request(ReplyId(0), request.clone(), at) {
                 Ok(effects) => listing.replies.extend(effects.into_iter().filter_map(reply)),
                 Err(why) => listing.unanswered = Some(why),
             }
@@ -200,7 +204,7 @@ impl Lane {
 
     fn lead(
         &mut self,
-        kind: Kind,
+        kind: CoordinatorType,
         under: LeaderEpoch,
         hosted: Arc<Hosted>,
         image: Arc<Image>,
@@ -221,7 +225,7 @@ impl Lane {
         let slot = Slot {
             kind,
             hosted,
-            post: Post::new(under, image),
+            post: CoordinatorContext::new(under, image),
             around,
             back,
             metrics: Arc::clone(&self.metrics),
@@ -235,8 +239,8 @@ impl Lane {
     fn send_off(&mut self) {
         for slot in self.slots.values_mut().filter(|slot| !slot.outgoing.is_empty()) {
             let codec = match slot.kind {
-                Kind::Groups => self.offsets_codec,
-                Kind::Transactions => Codec::None,
+                CoordinatorType::Groups => self.offsets_codec,
+                CoordinatorType::Transactions => Codec::None,
             };
             slot.send_off(codec, self.metrics.clock.wall().0, self.patience);
         }

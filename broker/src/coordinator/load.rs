@@ -6,9 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{self, Committed, Kind, Settings, Shard};
-use broker_core::fetch::Bound;
-use broker_core::transaction::Decision;
+use broker_core::coordinator::{self, CommitStatus, CoordinatorType, Settings, Shard};
+use broker_core::fetch::FetchIsolation;
+use broker_core::transaction::TxnResult;
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, ProducerId};
 use partition_log::{FirstBatch, LogFault, ReadError, ReadView};
@@ -47,7 +47,7 @@ const LOADED_AGAIN_AFTER: Duration = Duration::from_millis(500);
 #[derive(Clone, Copy)]
 pub struct Plan {
     /// What the log holds.
-    pub kind: Kind,
+    pub kind: CoordinatorType,
     /// For the shard.
     pub settings: Settings,
     /// How much is read at once.
@@ -56,7 +56,7 @@ pub struct Plan {
 
 /// Loads, waits until it is committed, and reports. Says nothing when the leadership has ended meanwhile.
 pub async fn run(hosted: Arc<Hosted>, plan: Plan, back: WayBack) {
-    let (under, word) = (back.under, plan.kind.word());
+    let (under, word) = (back.under, plan.kind.label());
     let mut is_told = false;
     let read = loop {
         let reading = Arc::clone(&hosted);
@@ -77,7 +77,7 @@ pub async fn run(hosted: Arc<Hosted>, plan: Plan, back: WayBack) {
                 return;
             }
             let of = |kind| (plan.kind == kind).then(|| shard.count());
-            info!(partition = %hosted.name, epoch = under.0, groups = of(Kind::Groups), ids = of(Kind::Transactions),
+            info!(partition = %hosted.name, epoch = under.0, groups = of(CoordinatorType::Groups), ids = of(CoordinatorType::Transactions),
                 log_end = end.0, "{word} coordinator loaded");
             Some(shard)
         }
@@ -94,7 +94,7 @@ pub async fn run(hosted: Arc<Hosted>, plan: Plan, back: WayBack) {
 fn read(log: &ReadView, plan: Plan) -> Result<(Shard, Offset), Unreadable> {
     let mut shard = Shard::new(plan.kind, plan.settings);
     let bounds = log.bounds();
-    let end = coordinator::load_end(convert::facts(bounds));
+    let end = coordinator::load_end_offset(convert::facts(bounds));
     let mut next = bounds.log_start;
     while next < end {
         let slice = log.read(next, end, plan.read_bytes, FirstBatch::Always);
@@ -126,14 +126,14 @@ fn read(log: &ReadView, plan: Plan) -> Result<(Shard, Offset), Unreadable> {
     Ok((shard, end))
 }
 
-fn replay(shard: &mut Shard, kind: Kind, batch: &Batch, from: Offset) -> Result<(), Unreadable> {
+fn replay(shard: &mut Shard, kind: CoordinatorType, batch: &Batch, from: Offset) -> Result<(), Unreadable> {
     let at = batch.header.base_offset;
     let unreadable = |why: String| Unreadable::Record { at, why };
     // The log is read as it lies: what the disk has damaged since must not count as somebody's offset.
     batch.check().map_err(|error| unreadable(error.to_string()))?;
     let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
     if let Some(marker) = EndTxnMarker::from_batch(batch) {
-        shard.replay_marker(producer, Decision::of(marker.committed));
+        shard.replay_marker(producer, TxnResult::from_committed(marker.committed));
     }
     // Compaction may leave a header alone, which still names the codec that its records had.
     if batch.header.record_count == 0 || attributes.is_control() {
@@ -161,14 +161,16 @@ fn replay(shard: &mut Shard, kind: Kind, batch: &Batch, from: Offset) -> Result<
 /// Waits until the watermark is there. False when the leadership has ended.
 pub async fn committed_up_to(hosted: &Hosted, under: LeaderEpoch, end: Offset) -> bool {
     let woken = Arc::new(Notify::new());
-    hosted.waits.add(Bound::Watermark, &woken, hosted.waits.looked());
+    hosted
+        .waits
+        .add(FetchIsolation::HighWatermark, &woken, hosted.waits.looked());
     let reached = loop {
         let watermark = hosted.log.bounds().high_watermark;
-        let standing = coordinator::committed(&hosted.seen.load().view, under, watermark, end);
+        let standing = coordinator::commit_status(&hosted.seen.load().view, under, watermark, end);
         match standing {
-            Committed::Yes => break true,
-            Committed::Never => break false,
-            Committed::NotYet => woken.notified().await,
+            CommitStatus::Committed => break true,
+            CommitStatus::LeadershipLost => break false,
+            CommitStatus::Pending => woken.notified().await,
         }
     };
     hosted.waits.withdraw(&woken);

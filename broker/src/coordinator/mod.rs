@@ -24,7 +24,7 @@ mod writes;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
-use broker_core::coordinator::{Kind, Reply, Request, Unanswered};
+use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply, Request};
 use ids::{BrokerId, PartitionId};
 use metadata::config::NodeConfig;
 use metadata::image::Image;
@@ -61,8 +61,12 @@ impl Coordinators {
     ///
     /// # Errors
     /// When it is not here, or does not serve yet.
-    pub async fn ask(&self, place: Option<PartitionId>, request: Request) -> Result<Reply, Unanswered> {
-        let place = place.ok_or(Unanswered::Elsewhere)?;
+    pub async fn ask(
+        &self,
+        place: Option<PartitionId>,
+        request: Request,
+    ) -> Result<Reply, CoordinatorUnavailable> {
+        let place = place.ok_or(CoordinatorUnavailable::NotCoordinator)?;
         let (answer, answered) = oneshot::channel();
         self.send(
             place,
@@ -74,15 +78,15 @@ impl Coordinators {
         );
         match answered.await {
             // The image says that it is here: it is about to be loaded.
-            Ok(Err(Unanswered::Elsewhere)) => Err(Unanswered::Loading),
+            Ok(Err(CoordinatorUnavailable::NotCoordinator)) => Err(CoordinatorUnavailable::LoadInProgress),
             Ok(answer) => answer,
             // It was here, and its leadership ended.
-            Err(_) => Err(Unanswered::Elsewhere),
+            Err(_) => Err(CoordinatorUnavailable::NotCoordinator),
         }
     }
 
     /// All groups, or all transactional ids, whose coordinator is here.
-    pub async fn list(&self, image: &Image, me: BrokerId, kind: Kind) -> Listing {
+    pub async fn list(&self, image: &Image, me: BrokerId, kind: CoordinatorType) -> Listing {
         let mut all = Listing::default();
         for lane in &self.lanes {
             let (answer, answered) = oneshot::channel();
@@ -103,7 +107,8 @@ impl Coordinators {
                 .filter(|partition| partition.leader == Some(me))
                 .count()
         {
-            all.unanswered.get_or_insert(Unanswered::Loading);
+            all.unanswered
+                .get_or_insert(CoordinatorUnavailable::LoadInProgress);
         }
         all
     }

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use broker_core::coordinator::{Kind, Settings};
+use broker_core::coordinator::{CoordinatorType, Settings};
 use broker_core::{group, transaction};
 use metadata::config::NodeConfig;
 use millrace_proto::v1;
@@ -28,25 +28,25 @@ pub fn of_shards(config: &NodeConfig) -> Settings {
         abort_interval: config.millis("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
         id_expiration_ms: config.integer("transactional.id.expiration.ms"),
         expiry_interval: config.millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
-        hold_max: config.millis("add.partitions.to.txn.retry.backoff.max.ms"),
+        defer_timeout: config.millis("add.partitions.to.txn.retry.backoff.max.ms"),
     };
     Settings { groups, transactions }
 }
 
 /// How many bytes of a log are read at once.
-pub fn load_bytes(config: &NodeConfig, kind: Kind) -> u32 {
+pub fn load_bytes(config: &NodeConfig, kind: CoordinatorType) -> u32 {
     let key = match kind {
-        Kind::Groups => "offsets.load.buffer.size",
-        Kind::Transactions => "transaction.state.log.load.buffer.size",
+        CoordinatorType::Groups => "offsets.load.buffer.size",
+        CoordinatorType::Transactions => "transaction.state.log.load.buffer.size",
     };
     u32::try_from(config.integer(key)).unwrap_or(u32::MAX)
 }
 
 /// How a coordinator's topic is to be made.
-pub fn internal_topic(config: &NodeConfig, kind: Kind) -> v1::NewTopic {
+pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopic {
     let given = |key: &str| config.integer(key).to_string();
     let (partitions, replicas, own) = match kind {
-        Kind::Groups => (
+        CoordinatorType::Groups => (
             "offsets.topic.num.partitions",
             "offsets.topic.replication.factor",
             vec![
@@ -54,7 +54,7 @@ pub fn internal_topic(config: &NodeConfig, kind: Kind) -> v1::NewTopic {
                 ("segment.bytes", given("offsets.topic.segment.bytes")),
             ],
         ),
-        Kind::Transactions => (
+        CoordinatorType::Transactions => (
             "transaction.state.log.num.partitions",
             "transaction.state.log.replication.factor",
             vec![

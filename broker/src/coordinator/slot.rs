@@ -6,11 +6,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{Effect, Entry, Kind, Post, Reply, Request, Unanswered};
-use broker_core::group::Expired;
+use broker_core::coordinator::{
+    CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Reply, Request, WriteEntry,
+};
+use broker_core::group::ExpiredOffsets;
 use broker_core::produce::Acks;
-use broker_core::shard::{Outcome, ReplyId, Stamp, Unwritten, WriteId};
-use broker_core::transaction::{Decision, Notice};
+use broker_core::shard::{Now, ReplyId, WriteError, WriteId, WriteOutcome};
+use broker_core::transaction::{TxnNotice, TxnResult};
 use partition_log::AppendOrigin;
 use tokio::sync::oneshot;
 use tracing::{info, warn};
@@ -25,26 +27,26 @@ use crate::storage::hosted::Hosted;
 use crate::storage::ticket::Ticket;
 
 /// Where an answer goes.
-pub type Answer = oneshot::Sender<Result<Reply, Unanswered>>;
+pub type Answer = oneshot::Sender<Result<Reply, CoordinatorUnavailable>>;
 
 /// A partition that this broker leads.
 pub struct Slot {
-    pub kind: Kind,
+    pub kind: CoordinatorType,
     pub hosted: Arc<Hosted>,
-    pub post: Post,
+    pub post: CoordinatorContext,
     pub around: Arc<dyn Surroundings>,
     pub back: WayBack,
     pub metrics: Arc<BrokerMetrics>,
     /// Who waits for an answer. When the post ends they see their channels close.
     pub waiting: HashMap<ReplyId, Answer>,
     /// What is to be appended.
-    pub outgoing: Vec<(WriteId, Entry)>,
+    pub outgoing: Vec<(WriteId, WriteEntry)>,
 }
 
 impl Slot {
-    pub fn ask(&mut self, at: Stamp, to: ReplyId, request: Request, answer: Answer) {
+    pub fn ask(&mut self, at: Now, to: ReplyId, request: Request, answer: Answer) {
         self.supply(Some(&request));
-        match self.post.asked(to, request, at) {
+        match self.post.handle_request(to, request, at) {
             Ok(effects) => {
                 self.waiting.insert(to, answer);
                 self.carry_out(effects);
@@ -54,22 +56,22 @@ impl Slot {
         }
     }
 
-    pub fn take(&mut self, at: Stamp, report: Report) {
+    pub fn take(&mut self, at: Now, report: Report) {
         let effects = match report {
-            Report::Loaded(shard) => self.post.loaded(shard, at),
+            Report::Loaded(shard) => self.post.on_loaded(shard, at),
             Report::Written(writes, outcome) => {
-                let written = |write| self.post.written(write, outcome, at);
+                let written = |write| self.post.on_write_completed(write, outcome, at);
                 writes.into_iter().flat_map(written).collect()
             }
             Report::Marked(marked) => {
                 self.supply(None);
-                self.post.marked(marked, at)
+                self.post.on_markers_written(marked, at)
             }
         };
         self.carry_out(effects);
     }
 
-    pub fn tick(&mut self, at: Stamp) {
+    pub fn tick(&mut self, at: Now) {
         if self.post.is_due(at.now) {
             self.supply(None);
             let effects = self.post.tick(at);
@@ -78,9 +80,9 @@ impl Slot {
     }
 
     fn supply(&mut self, request: Option<&Request>) {
-        if self.kind == Kind::Transactions {
+        if self.kind == CoordinatorType::Transactions {
             self.post
-                .supply(&self.around.image(), request, || self.around.producer_id());
+                .provide_producer_id(&self.around.image(), request, || self.around.producer_id());
         }
     }
 
@@ -94,11 +96,11 @@ impl Slot {
                         let _ = answer.send(Ok(reply));
                     }
                 }
-                Effect::Mark(marking) => self.around.mark(marking, self.back.clone()),
-                Effect::Expired(Expired {
+                Effect::WriteMarkers(marking) => self.around.mark(marking, self.back.clone()),
+                Effect::Expired(ExpiredOffsets {
                     group,
                     offsets,
-                    with_group,
+                    group_deleted: with_group,
                 }) => {
                     self.metrics.offset_expirations.inc_by(offsets as u64);
                     info!(group = group.as_str(), offsets, with_group, "offsets expire");
@@ -108,12 +110,12 @@ impl Slot {
         }
     }
 
-    fn tell(&self, notice: Notice) {
+    fn tell(&self, notice: TxnNotice) {
         let counts = &self.metrics.transactions;
         match notice {
-            Notice::Decided(Decision::Commit) => counts.committed.inc(),
-            Notice::Decided(Decision::Abort) => counts.aborted.inc(),
-            Notice::TimedOut(id, timeout_ms) => {
+            TxnNotice::Prepared(TxnResult::Commit) => counts.committed.inc(),
+            TxnNotice::Prepared(TxnResult::Abort) => counts.aborted.inc(),
+            TxnNotice::TimedOut(id, timeout_ms) => {
                 counts.timed_out.inc();
                 warn!(
                     transactional_id = id.as_str(),
@@ -121,7 +123,7 @@ impl Slot {
                     "a transaction is aborted: it was open for longer than its transaction.timeout.ms"
                 );
             }
-            Notice::Stuck(id, partitions) => {
+            TxnNotice::Stuck(id, partitions) => {
                 let first = partitions
                     .first()
                     .map(|(topic, index)| format!("{topic}-{index}"));
@@ -133,7 +135,7 @@ impl Slot {
                      min.insync.replicas in sync. `millrace status` says what is missing"
                 );
             }
-            Notice::Expired(ids) => info!(partition = %self.hosted.name, ids, "transactional ids expire"),
+            TxnNotice::Expired(ids) => info!(partition = %self.hosted.name, ids, "transactional ids expire"),
         }
     }
 
@@ -145,7 +147,7 @@ impl Slot {
                 warn!(partition = %self.hosted.name, %error, "a coordinator's record cannot be written");
                 self.back.tell(Report::Written(
                     vec![write],
-                    Outcome::Refused(Unwritten::Impossible),
+                    WriteOutcome::Failed(WriteError::Invalid),
                 ));
             }
         }
@@ -157,7 +159,7 @@ impl Slot {
                 wish: Wish {
                     acks: Acks::All,
                     origin: AppendOrigin::Coordinator,
-                    under: Some(self.post.under()),
+                    under: Some(self.post.leader_epoch()),
                     transaction: built.transaction,
                 },
                 ticket: (Arc::clone(&ticket), 0),

@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use broker_core::coordinator::{self, PostChange, Posts};
-use broker_core::transaction::Marking;
+use broker_core::coordinator::{self, CoordinatorChange, CoordinatorContexts};
+use broker_core::transaction::MarkerRequest;
 use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::delta::Delta;
 use metadata::image::Image;
@@ -27,7 +27,7 @@ impl Surroundings for Around {
         self.0.producer_ids.take().ok()
     }
 
-    fn mark(&self, marking: Marking, back: WayBack) {
+    fn mark(&self, marking: MarkerRequest, back: WayBack) {
         markers::send(&self.0, marking, &back);
     }
 }
@@ -36,7 +36,7 @@ impl Surroundings for Around {
 pub async fn run(node: Arc<Node>) {
     let mut visible = node.visible();
     let mut before: Arc<Image> = Arc::default();
-    let mut posts = Posts::default();
+    let mut posts = CoordinatorContexts::default();
     loop {
         let image = Arc::clone(&node.published.load().image);
         reconcile(&node, &image, &mut posts);
@@ -57,19 +57,19 @@ pub async fn run(node: Arc<Node>) {
     }
 }
 
-fn reconcile(node: &Arc<Node>, image: &Arc<Image>, posts: &mut Posts) {
+fn reconcile(node: &Arc<Node>, image: &Arc<Image>, posts: &mut CoordinatorContexts) {
     let mut found = BTreeMap::new();
     let leads = |id: PartitionId, epoch: LeaderEpoch| {
         let hosted = node
             .partitions
             .get(id)
-            .filter(|hosted| coordinator::leads(&hosted.seen.load().view, epoch));
+            .filter(|hosted| coordinator::is_leader_in_epoch(&hosted.seen.load().view, epoch));
         hosted.is_some_and(|hosted| found.insert(id, hosted).is_none())
     };
-    for change in posts.follow(image, node.id, leads) {
+    for change in posts.apply_image(image, node.id, leads) {
         match change {
-            PostChange::Leave(id) => node.coordinators.send(id, Event::Leave(id)),
-            PostChange::Lead(kind, id, under) => {
+            CoordinatorChange::Resign(id) => node.coordinators.send(id, Event::Leave(id)),
+            CoordinatorChange::Elect(kind, id, under) => {
                 if let Some(hosted) = found.remove(&id) {
                     let (image, around) = (Arc::clone(image), Arc::new(Around(Arc::clone(node))));
                     node.coordinators.send(

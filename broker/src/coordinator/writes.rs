@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::coordinator;
-use broker_core::shard::{Outcome, Unwritten, WriteId};
+use broker_core::shard::{WriteError, WriteId, WriteOutcome};
 use partition_log::{AppendError, AppendInfo, AppendRefusal};
 
 use super::event::{Report, WayBack};
@@ -33,45 +33,49 @@ impl Following {
             .await
             .is_err()
         {
-            self.tell(Outcome::Overdue);
+            self.tell(WriteOutcome::TimedOut);
             ticket.decided().await;
         }
         match ticket.take().pop() {
-            Some(PartState::Appended { appended, outcome }) => match coordinator::outcome_of(outcome) {
-                Outcome::Overdue => self.until_committed(appended).await,
-                outcome => self.tell(outcome),
-            },
-            other => self.tell(Outcome::Refused(refused(other))),
+            Some(PartState::Appended { appended, outcome }) => {
+                match coordinator::write_outcome_for(outcome) {
+                    WriteOutcome::TimedOut => self.until_committed(appended).await,
+                    outcome => self.tell(outcome),
+                }
+            }
+            other => self.tell(WriteOutcome::Failed(refused(other))),
         }
     }
 
     /// It is in the log, and too few replicas have it: they may come back.
     async fn until_committed(&self, appended: AppendInfo) {
-        self.tell(Outcome::Overdue);
+        self.tell(WriteOutcome::TimedOut);
         if load::committed_up_to(&self.hosted, self.back.under, appended.last_offset.next()).await {
-            self.tell(Outcome::Committed);
+            self.tell(WriteOutcome::Committed);
         } else {
             // The shard ends with its leadership; the next one reads what became of it.
-            self.tell(Outcome::Refused(Unwritten::Elsewhere));
+            self.tell(WriteOutcome::Failed(WriteError::NotLeader));
         }
     }
 
-    fn tell(&self, outcome: Outcome) {
+    fn tell(&self, outcome: WriteOutcome) {
         self.back.tell(Report::Written(self.writes.clone(), outcome));
     }
 }
 
 /// Why nothing was appended (G-2, T-33).
-fn refused(state: Option<PartState>) -> Unwritten {
+fn refused(state: Option<PartState>) -> WriteError {
     match state {
-        Some(PartState::NotAdmitted { refusal, .. }) => coordinator::unappended(refusal),
+        Some(PartState::NotAdmitted { refusal, .. }) => coordinator::write_error_for(refusal),
         Some(PartState::Failed { error, .. }) => match error {
-            AppendError::Fault(_) | AppendError::Rejected(AppendRefusal::StaleGuard) => Unwritten::Elsewhere,
-            AppendError::Rejected(AppendRefusal::StaleProducerEpoch { .. }) => Unwritten::StaleProducer,
-            AppendError::Rejected(AppendRefusal::StaleCoordinatorEpoch { .. }) => Unwritten::StaleCoordinator,
-            AppendError::Rejected(AppendRefusal::TransactionEnded { .. }) => Unwritten::TransactionOver,
-            AppendError::Rejected(_) => Unwritten::Impossible,
+            AppendError::Fault(_) | AppendError::Rejected(AppendRefusal::StaleGuard) => WriteError::NotLeader,
+            AppendError::Rejected(AppendRefusal::StaleProducerEpoch { .. }) => WriteError::ProducerFenced,
+            AppendError::Rejected(AppendRefusal::StaleCoordinatorEpoch { .. }) => {
+                WriteError::CoordinatorFenced
+            }
+            AppendError::Rejected(AppendRefusal::TransactionEnded { .. }) => WriteError::InvalidTxnState,
+            AppendError::Rejected(_) => WriteError::Invalid,
         },
-        _ => Unwritten::Unavailable,
+        _ => WriteError::NotEnoughReplicas,
     }
 }

@@ -4,14 +4,14 @@
 
 use std::sync::Arc;
 
-use broker_core::login::Standing;
+use broker_core::login::SaslSession;
 use tls::Peer;
 
 /// What holds from one login to the next.
 #[derive(Debug)]
 pub struct Session {
     peer: Arc<Peer>,
-    standing: Option<Standing>,
+    standing: Option<SaslSession>,
 }
 
 impl Session {
@@ -24,7 +24,7 @@ impl Session {
     }
 
     /// Of somebody who has logged in.
-    pub fn logged_in(peer: Peer, standing: Standing) -> Session {
+    pub fn logged_in(peer: Peer, standing: SaslSession) -> Session {
         Session {
             peer: Arc::new(peer),
             standing: Some(standing),
@@ -37,7 +37,7 @@ impl Session {
     }
 
     /// What his login left behind, where he needed one.
-    pub fn standing(&self) -> Option<&Standing> {
+    pub fn standing(&self) -> Option<&SaslSession> {
         self.standing.as_ref()
     }
 }

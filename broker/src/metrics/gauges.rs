@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use broker_core::replica::Serving;
+use broker_core::replica::ServingState;
 use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeMetrics};
@@ -41,11 +41,11 @@ impl Replicas {
         self.hosted += 1;
         self.producers += hosted.producers.load(Ordering::Relaxed);
         match seen.view.serving {
-            Serving::Offline => self.offline += 1,
-            Serving::Follower { .. } => {
+            ServingState::Offline => self.offline += 1,
+            ServingState::Follower { .. } => {
                 self.lag_max = self.lag_max.max(hosted.lag.load(Ordering::Relaxed));
             }
-            Serving::Leader { .. } => {
+            ServingState::Leader { .. } => {
                 let led = Led::of(&seen.assignment);
                 self.led += 1;
                 self.late += usize::from(hosted.held_since_ms.load(Ordering::Relaxed) < late_before_ms);

@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use broker_core::replica::{Assignment, Serving};
+use broker_core::replica::{ReplicaAssignment, ServingState};
 use observe::Collected;
 
 use crate::storage::hosted::Hosted;
@@ -56,8 +56,8 @@ pub struct Led {
 
 impl Led {
     /// Of a partition that this broker leads.
-    pub fn of(assignment: &Assignment) -> Led {
-        let (state, min) = (&assignment.state, assignment.min_in_sync.0);
+    pub fn of(assignment: &ReplicaAssignment) -> Led {
+        let (state, min) = (&assignment.state, assignment.min_isr.0);
         let (replicas, in_sync) = (state.replicas.len(), state.isr.len());
         Led {
             is_under_replicated: in_sync < replicas.saturating_sub(state.adding_replicas.len()),
@@ -73,8 +73,8 @@ impl Led {
 fn figures(hosted: &Hosted) -> [u64; SERIES.len()] {
     let (seen, bounds) = (hosted.seen.load(), hosted.log.bounds());
     let led = match seen.view.serving {
-        Serving::Leader { .. } => Led::of(&seen.assignment),
-        Serving::Follower { .. } | Serving::Offline => Led::default(),
+        ServingState::Leader { .. } => Led::of(&seen.assignment),
+        ServingState::Follower { .. } | ServingState::Offline => Led::default(),
     };
     [
         led.is_under_min.into(),

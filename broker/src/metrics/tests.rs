@@ -10,7 +10,7 @@ use wire::messages::metadata::{MetadataResponse, MetadataResponseTopic};
 use wire::{ApiKey, ApiVersion, ErrorCode, ErrorCounts, Message, Writer};
 
 use super::*;
-use broker_core::lifecycle::{Fencing, Phase};
+use broker_core::lifecycle::{BrokerState, Fencing};
 
 fn metrics() -> Arc<BrokerMetrics> {
     BrokerMetrics::new(Arc::new(SimClock::new(WallMs(1_000))))
@@ -238,7 +238,7 @@ fn changes_of_in_sync_sets_syncs_fences_and_connections_are_counted() {
 }
 
 /// What a probe hears of a broker in this phase.
-fn ready(watch: &Watch, phase: &Phase) -> Result<(), String> {
+fn ready(watch: &Watch, phase: &BrokerState) -> Result<(), String> {
     watch.health.lives(phase);
     watch.ready().map_err(|NotReady(why)| why)
 }
@@ -253,14 +253,14 @@ fn a_broker_is_ready_while_it_is_unfenced_and_listens() {
         starting("the log directories are being opened")
     );
     assert_eq!(
-        ready(&watch, &Phase::CatchingUp(epoch)),
+        ready(&watch, &BrokerState::CatchingUp(epoch)),
         starting("the metadata is read and the logs are opened")
     );
     assert_eq!(
-        ready(&watch, &Phase::Unfencing(epoch)),
+        ready(&watch, &BrokerState::Unfencing(epoch)),
         starting("the controller has not unfenced this broker yet")
     );
-    let unfenced = Phase::Running(epoch, Fencing::Unfenced);
+    let unfenced = BrokerState::Running(epoch, Fencing::Unfenced);
     assert_eq!(
         ready(&watch, &unfenced),
         starting("the listeners are being opened")
@@ -268,7 +268,7 @@ fn a_broker_is_ready_while_it_is_unfenced_and_listens() {
     watch.health.listening();
     assert_eq!(ready(&watch, &unfenced), Ok(()));
     assert_eq!(
-        ready(&watch, &Phase::Running(epoch, Fencing::Fenced)),
+        ready(&watch, &BrokerState::Running(epoch, Fencing::Fenced)),
         Err("fenced by the controller".into())
     );
     assert_eq!(
@@ -292,7 +292,7 @@ fn a_broker_that_no_controller_answers_is_not_ready_any_more() {
     let watch = Watch::new(clock.clone());
     watch.health.listening();
     watch.health.answered(clock.now(), Duration::from_secs(9));
-    let unfenced = Phase::Running(BrokerEpoch(7), Fencing::Unfenced);
+    let unfenced = BrokerState::Running(BrokerEpoch(7), Fencing::Unfenced);
     clock.advance(Duration::from_secs(9));
     assert_eq!(ready(&watch, &unfenced), Ok(()));
     clock.advance(Duration::from_secs(2));

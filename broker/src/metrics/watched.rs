@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::lifecycle::{Fencing, Phase};
-use broker_core::readiness::OutOfSync;
+use broker_core::lifecycle::{BrokerState, Fencing};
+use broker_core::readiness::OutOfSyncReplicas;
 use host::Clock;
 use ids::{BrokerId, Moment};
 use metadata::image::Image;
@@ -105,15 +105,15 @@ impl Health {
     }
 
     /// The session with the controllers is in this phase.
-    pub fn lives(&self, phase: &Phase) {
+    pub fn lives(&self, phase: &BrokerState) {
         let state = match phase {
-            Phase::Registering { .. } => State::Registering,
-            Phase::CatchingUp(_) | Phase::Recovering(_) => State::Recovering,
-            Phase::Unfencing(_) => State::Unfencing,
-            Phase::Running(_, Fencing::Unfenced) => State::Serving,
-            Phase::Running(_, Fencing::Fenced) => State::Fenced,
-            Phase::ShuttingDown { .. } => State::ShuttingDown,
-            Phase::Stopped => State::Closing,
+            BrokerState::Registering { .. } => State::Registering,
+            BrokerState::CatchingUp(_) | BrokerState::Recovering(_) => State::Recovering,
+            BrokerState::Unfencing(_) => State::Unfencing,
+            BrokerState::Running(_, Fencing::Unfenced) => State::Serving,
+            BrokerState::Running(_, Fencing::Fenced) => State::Fenced,
+            BrokerState::ShuttingDown { .. } => State::ShuttingDown,
+            BrokerState::Stopped => State::Closing,
         };
         self.is(state);
     }
@@ -143,9 +143,9 @@ impl Health {
         self.told.lock().refused = why.map(str::to_owned);
     }
 
-    fn out_of_sync(&self) -> Option<OutOfSync> {
+    fn out_of_sync(&self) -> Option<OutOfSyncReplicas> {
         let (me, image) = self.told.lock().seen.clone()?;
-        OutOfSync::of(&image, me)
+        OutOfSyncReplicas::for_broker(&image, me)
     }
 
     fn obstacle(&self, now: Moment) -> Option<String> {

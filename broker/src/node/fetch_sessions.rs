@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_core::session::{
-    Answered, Cache, Context, Listing, PartitionKey, Request, SessionId, SessionRefusal, TopicKey,
+    FetchContext, FetchSessionCache, PartitionKey, PartitionReadResult, ResponseInclusion,
+    SessionFetchRequest, SessionId, SessionRefusal, TopicKey,
 };
 use ids::Moment;
 use metadata::image::Image;
@@ -15,45 +16,50 @@ use parking_lot::Mutex;
 /// All fetch sessions.
 #[derive(Debug)]
 pub struct FetchSessions {
-    cache: Mutex<Cache>,
+    cache: Mutex<FetchSessionCache>,
 }
 
 impl FetchSessions {
     /// No sessions yet, and never more than so many.
     pub fn new(slots: usize) -> FetchSessions {
         FetchSessions {
-            cache: Mutex::new(Cache::new(slots)),
+            cache: Mutex::new(FetchSessionCache::new(slots)),
         }
     }
 
     /// How many sessions there are, and how many partitions they hold.
     pub fn size(&self) -> (usize, usize) {
         let cache = self.cache.lock();
-        (cache.len(), cache.partitions())
+        (cache.len(), cache.partition_count())
     }
 
     /// What a request reads.
     ///
     /// # Errors
     /// When its session cannot be continued.
-    pub fn context(&self, request: Request, fresh: i32, now: Moment) -> Result<Context, SessionRefusal> {
-        self.cache.lock().context(request, fresh, now)
+    pub fn context(
+        &self,
+        request: SessionFetchRequest,
+        fresh: i32,
+        now: Moment,
+    ) -> Result<FetchContext, SessionRefusal> {
+        self.cache.lock().new_context(request, fresh, now)
     }
 
     /// What the topic of a partition was called in a session.
     pub fn name(&self, session: SessionId, key: &PartitionKey) -> Option<Arc<str>> {
-        self.cache.lock().name(session, key)
+        self.cache.lock().topic_name(session, key)
     }
 
     /// Takes note of an answer's partitions; for each, whether the answer lists it.
     pub fn answered(
         &self,
-        context: &Context,
-        answers: &[(PartitionKey, Answered)],
+        context: &FetchContext,
+        answers: &[(PartitionKey, PartitionReadResult)],
         image: &Image,
-    ) -> Vec<Listing> {
+    ) -> Vec<ResponseInclusion> {
         if context.session().is_none() {
-            return vec![Listing::Listed; answers.len()];
+            return vec![ResponseInclusion::Included; answers.len()];
         }
         let mut names = BTreeMap::new();
         let mut name_of = |topic: &TopicKey| match topic {
@@ -66,7 +72,7 @@ impl FetchSessions {
         let mut cache = self.cache.lock();
         answers
             .iter()
-            .map(|(key, answer)| cache.answered(context, key, *answer, || name_of(&key.topic)))
+            .map(|(key, answer)| cache.record_response(context, key, *answer, || name_of(&key.topic)))
             .collect()
     }
 }

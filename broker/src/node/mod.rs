@@ -15,9 +15,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use broker_core::lanes::{self, Stray};
-use broker_core::quota::Windows;
-use broker_core::throttle::Throttle;
+use broker_core::lanes::{self, StrayReason};
+use broker_core::quota::QuotaWindows;
+use broker_core::throttle::ReplicationQuota;
 use host::{Clock, Entropy};
 use ids::{BrokerEpoch, BrokerId, MetadataOffset, Moment};
 use metadata::config::{BrokerSettings, NodeConfig};
@@ -114,9 +114,9 @@ pub struct Node {
     /// What they took under their quotas.
     pub quotas: Arc<Quotas>,
     /// How fast replicas are copied from here.
-    pub leader_throttle: Mutex<Throttle>,
+    pub leader_throttle: Mutex<ReplicationQuota>,
     /// How fast they are copied to here.
-    pub follower_throttle: Mutex<Throttle>,
+    pub follower_throttle: Mutex<ReplicationQuota>,
     /// Next offset of the published image.
     newest: watch::Sender<MetadataOffset>,
     /// Below this, every lane has done what the image asks for.
@@ -165,7 +165,7 @@ impl Node {
         let producer_ids = ProducerIdShelf::new(Arc::clone(&parts.controllers), Arc::clone(&parts.clock));
         let sessions_max = usize::try_from(parts.settings.limits.fetch_sessions_max).unwrap_or(usize::MAX);
         let room = Room::new(parts.settings.limits.queued_bytes_max, host::memory_limit());
-        let windows = Windows {
+        let windows = QuotaWindows {
             count: parts.settings.limits.quota_windows,
             size: parts.settings.limits.quota_window,
         };
@@ -325,14 +325,14 @@ impl Node {
     pub fn set_strays_aside(&self, image: &Image) {
         for partition in self.dirs.on_disk() {
             let index = ids::PartitionIndex(partition.partition);
-            let Some(stray) = lanes::stray(image, &partition.topic, index, self.id) else {
+            let Some(stray) = lanes::stray_reason(image, &partition.topic, index, self.id) else {
                 continue;
             };
             match (self.dirs.set_aside(&partition), stray) {
-                (Ok(()), Stray::Unknown) => {
+                (Ok(()), StrayReason::UnknownPartition) => {
                     warn!(%partition, "the cluster has no such partition; its log is set aside as a stray")
                 }
-                (Ok(()), Stray::Elsewhere) => {
+                (Ok(()), StrayReason::NotAssigned) => {
                     warn!(%partition, "the cluster gives this log to others; it is set aside as a stray")
                 }
                 (Err(fault), _) => error!(%partition, %fault, "a stray log cannot be set aside"),

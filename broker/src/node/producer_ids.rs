@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::producer_ids::{Block, Effect, NoneAtHand, ProducerIds};
+use broker_core::producer_ids::{Effect, NoProducerIdAvailable, ProducerIdManager, ProducerIdsBlock};
 use host::Clock;
 use ids::{BrokerEpoch, BrokerId, Moment, ProducerId};
 use millrace_proto::v1;
@@ -20,7 +20,7 @@ const QUESTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The producer ids of this broker.
 pub struct ProducerIdShelf {
-    ids: Mutex<ProducerIds>,
+    ids: Mutex<ProducerIdManager>,
     registration: Mutex<Option<(BrokerId, BrokerEpoch)>>,
     controllers: Arc<Controllers>,
     clock: Arc<dyn Clock>,
@@ -40,16 +40,16 @@ impl ProducerIdShelf {
     /// This incarnation may ask from now on.
     pub fn registered(self: &Arc<Self>, broker: BrokerId, epoch: BrokerEpoch) {
         *self.registration.lock() = Some((broker, epoch));
-        let effect = self.ids.lock().ask(self.now());
+        let effect = self.ids.lock().maybe_request_block(self.now());
         self.carry_out(effect);
     }
 
     /// The next id.
     ///
     /// # Errors
-    /// [`NoneAtHand`] until a block has come.
-    pub fn take(self: &Arc<Self>) -> Result<ProducerId, NoneAtHand> {
-        let (taken, effect) = self.ids.lock().take(self.now());
+    /// [`NoProducerIdAvailable`] until a block has come.
+    pub fn take(self: &Arc<Self>) -> Result<ProducerId, NoProducerIdAvailable> {
+        let (taken, effect) = self.ids.lock().generate(self.now());
         self.carry_out(effect);
         taken
     }
@@ -59,7 +59,9 @@ impl ProducerIdShelf {
     }
 
     fn carry_out(self: &Arc<Self>, effect: Option<Effect>) {
-        let Some(Effect::AskForBlock) = effect else { return };
+        let Some(Effect::RequestBlock) = effect else {
+            return;
+        };
         let shelf = Arc::clone(self);
         tokio::spawn(async move { shelf.ask().await });
     }
@@ -67,7 +69,7 @@ impl ProducerIdShelf {
     async fn ask(&self) {
         let registration = *self.registration.lock();
         let Some((broker, epoch)) = registration else {
-            self.ids.lock().refused(self.now());
+            self.ids.lock().on_request_failed(self.now());
             return;
         };
         let command = v1::AllocateProducerIdsRequest {
@@ -78,8 +80,8 @@ impl ProducerIdShelf {
         let now = self.now();
         match answered {
             Ok(reply) => match reply.refusal {
-                None => self.ids.lock().granted(
-                    Block {
+                None => self.ids.lock().on_block_allocated(
+                    ProducerIdsBlock {
                         first: ProducerId(reply.first),
                         count: reply.count,
                     },
@@ -87,12 +89,12 @@ impl ProducerIdShelf {
                 ),
                 Some(refusal) => {
                     warn!(why = %refusal.message, "no block of producer ids");
-                    self.ids.lock().refused(now);
+                    self.ids.lock().on_request_failed(now);
                 }
             },
             Err(error) => {
                 warn!(%error, "no block of producer ids");
-                self.ids.lock().refused(now);
+                self.ids.lock().on_request_failed(now);
             }
         }
     }

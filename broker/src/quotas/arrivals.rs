@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use broker_core::quota::{Account, PerSecond};
+use broker_core::quota::{QuotaBucket, QuotaRate};
 use metadata::access::{EntityName, QuotaEntity, QuotaKey};
 use metadata::image::Image;
 
@@ -27,10 +27,10 @@ impl Quotas {
             let Some(rate) = rate else { return Duration::ZERO };
             // An address has no such name: it shares no account with a listener.
             let payer = (QuotaKey::ConnectionCreationRate, QuotaEntity::Client(of));
-            let account = self.account(payer, Account::rested);
+            let account = self.account(payer, QuotaBucket::full);
             let (now, mut account) = (self.now(), account.lock());
-            account.take(1, PerSecond::of_millionths(u64::from(rate) * 1_000_000), 1, now);
-            account.owed(now).min(self.windows.size)
+            account.record(1, QuotaRate::from_millionths(u64::from(rate) * 1_000_000), 1, now);
+            account.throttle_time(now).min(self.windows.size)
         };
         let of_listener = pause(rates.listener, EntityName::Named(listener.to_owned()));
         of_listener.max(pause(rates.broker, EntityName::Default))
@@ -49,8 +49,8 @@ impl Quotas {
             return Ok(());
         };
         let payer = QuotaEntity::Ip(EntityName::Named(host));
-        let account = self.account((QuotaKey::ConnectionCreationRate, payer), Account::rested);
-        let admitted = account.lock().try_take(1, limit(rate, 1.0), self.now());
+        let account = self.account((QuotaKey::ConnectionCreationRate, payer), QuotaBucket::full);
+        let admitted = account.lock().try_record(1, limit(rate, 1.0), self.now());
         admitted.map_err(|wait| wait.min(self.windows.size))
     }
 }

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use broker_core::quota::Account;
+use broker_core::quota::QuotaBucket;
 use ids::MetadataOffset;
 use metadata::access::{EntityName, QuotaEntity, QuotaKey, Rate};
 use metadata::image::Image;
@@ -74,7 +74,7 @@ fn charged(quotas: &Arc<Quotas>, terms: &Terms) -> Option<Arc<Charged>> {
     let quota = |at: usize, scale: f64| {
         let (entity, rate) = terms[at].clone()?;
         Some(Quota {
-            account: quotas.account((KEYS[at], entity), Account::opened),
+            account: quotas.account((KEYS[at], entity), QuotaBucket::new),
             limit: limit(rate, scale),
         })
     };

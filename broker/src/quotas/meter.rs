@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use broker_core::quota::{Account, PerSecond};
+use broker_core::quota::{QuotaBucket, QuotaRate};
 use ids::Moment;
 use parking_lot::Mutex;
 
@@ -15,9 +15,9 @@ use super::Quotas;
 /// One quota of a client.
 pub struct Quota {
     /// Shared by all connections of whoever pays. Each holds it once.
-    pub account: Arc<Mutex<Account>>,
+    pub account: Arc<Mutex<QuotaBucket>>,
     /// How much it is.
-    pub limit: PerSecond,
+    pub limit: QuotaRate,
 }
 
 impl Quota {
@@ -26,12 +26,12 @@ impl Quota {
         // One is held by the list of all accounts.
         let sharers = u32::try_from(Arc::strong_count(&self.account) - 1).unwrap_or(u32::MAX);
         let mut account = self.account.lock();
-        account.take(amount, self.limit, sharers, now);
-        account.owed(now)
+        account.record(amount, self.limit, sharers, now);
+        account.throttle_time(now)
     }
 
     fn owed(&self, now: Moment) -> Duration {
-        self.account.lock().owed(now)
+        self.account.lock().throttle_time(now)
     }
 }
 
@@ -98,7 +98,7 @@ impl Meter {
     pub fn fetch_bytes_max(&self) -> u64 {
         self.with(|charged| charged.fetched.as_ref())
             .map_or(u64::MAX, |(charged, quota)| {
-                quota.limit.gives_in(charged.quotas.windows.size)
+                quota.limit.amount_in(charged.quotas.windows.size)
             })
     }
 

@@ -13,7 +13,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use broker_core::quota::{Account, PerSecond, Windows};
+use broker_core::quota::{QuotaBucket, QuotaRate, QuotaWindows};
 use host::Clock;
 use ids::Moment;
 use metadata::access::{QuotaEntity, QuotaKey, Rate};
@@ -29,12 +29,12 @@ const ACCOUNTS_KEPT: usize = 1024;
 /// All accounts of this broker.
 pub struct Quotas {
     clock: Arc<dyn Clock>,
-    windows: Windows,
+    windows: QuotaWindows,
     held: Mutex<Held>,
 }
 
 struct Held {
-    accounts: BTreeMap<Payer, Arc<Mutex<Account>>>,
+    accounts: BTreeMap<Payer, Arc<Mutex<QuotaBucket>>>,
     /// At so many accounts it is looked through them.
     swept_at: usize,
 }
@@ -52,7 +52,7 @@ impl std::fmt::Debug for Quotas {
 
 impl Quotas {
     /// Nobody took anything yet.
-    pub fn new(windows: Windows, clock: Arc<dyn Clock>) -> Arc<Quotas> {
+    pub fn new(windows: QuotaWindows, clock: Arc<dyn Clock>) -> Arc<Quotas> {
         Arc::new(Quotas {
             clock,
             windows,
@@ -68,8 +68,8 @@ impl Quotas {
         let now = self.now();
         let held = self.held.lock();
         let count = |key: QuotaKey| {
-            let owes = |(payer, account): &(&Payer, &Arc<Mutex<Account>>)| {
-                payer.0 == key && !account.lock().owed(now).is_zero()
+            let owes = |(payer, account): &(&Payer, &Arc<Mutex<QuotaBucket>>)| {
+                payer.0 == key && !account.lock().throttle_time(now).is_zero()
             };
             held.accounts.iter().filter(owes).count()
         };
@@ -86,15 +86,19 @@ impl Quotas {
     }
 
     /// The account of somebody, opened where there is none.
-    fn account(&self, payer: Payer, open: impl FnOnce(Windows, Moment) -> Account) -> Arc<Mutex<Account>> {
+    fn account(
+        &self,
+        payer: Payer,
+        open: impl FnOnce(QuotaWindows, Moment) -> QuotaBucket,
+    ) -> Arc<Mutex<QuotaBucket>> {
         let now = self.now();
         let mut held = self.held.lock();
         if let Some(account) = held.accounts.get(&payer) {
             return Arc::clone(account);
         }
         if held.swept_at <= held.accounts.len() {
-            let is_needed = |account: &Arc<Mutex<Account>>| {
-                1 < Arc::strong_count(account) || !account.lock().is_forgotten(now)
+            let is_needed = |account: &Arc<Mutex<QuotaBucket>>| {
+                1 < Arc::strong_count(account) || !account.lock().is_idle(now)
             };
             held.accounts.retain(|_, account| is_needed(account));
             held.swept_at = ACCOUNTS_KEPT.max(2 * held.accounts.len());
@@ -106,7 +110,7 @@ impl Quotas {
 }
 
 /// A quota as the core counts it; `scale` is how many of the core's units one of Kafka's is.
-fn limit(rate: Rate, scale: f64) -> PerSecond {
+fn limit(rate: Rate, scale: f64) -> QuotaRate {
     // What does not fit is no limit at all.
-    PerSecond::of_millionths((rate.get() * scale * 1e6) as u64)
+    QuotaRate::from_millionths((rate.get() * scale * 1e6) as u64)
 }

@@ -20,7 +20,7 @@ struct World {
 
 fn world(quotas: &[(QuotaEntity, QuotaKey, f64)]) -> World {
     let clock = Arc::new(SimClock::new(WallMs(0)));
-    let windows = Windows {
+    let windows = QuotaWindows {
         count: 11,
         size: ONE_SECOND,
     };

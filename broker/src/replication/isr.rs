@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::proposals::Proposals;
-use broker_core::replica::{IsrAnswer, IsrRefusal, PartitionState, Proposal};
+use broker_core::proposals::AlterPartitionManager;
+use broker_core::replica::{AlterPartitionResult, IsrProposal, IsrRefusal, LeaderAndIsr};
 use ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId, Uuid};
 use millrace_proto::v1::{self, RefusalKind};
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -23,8 +23,8 @@ use crate::storage::event::Event;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Sends proposals until the node stops.
-pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<Proposal>) {
-    let mut proposals = Proposals::default();
+pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<IsrProposal>) {
+    let mut proposals = AlterPartitionManager::default();
     loop {
         while let Ok(proposal) = submitted.try_recv() {
             proposals.submit(proposal);
@@ -32,7 +32,7 @@ pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<Proposal>) {
         if let Some(request) = proposals.next_request(node.now()) {
             match send(&node, &request).await {
                 Some(answers) => {
-                    proposals.answered();
+                    proposals.completed();
                     for proposal in request {
                         let answer = answers.get(&proposal.partition).cloned();
                         let answer = answer.unwrap_or(Err(IsrRefusal::Unexpected));
@@ -42,7 +42,7 @@ pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<Proposal>) {
                         deliver(&node, &proposal, answer);
                     }
                 }
-                None => proposals.failed(node.now()),
+                None => proposals.on_request_failed(node.now()),
             }
             continue;
         }
@@ -57,10 +57,10 @@ pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<Proposal>) {
     }
 }
 
-type Answers = BTreeMap<PartitionId, Result<PartitionState, IsrRefusal>>;
+type Answers = BTreeMap<PartitionId, Result<LeaderAndIsr, IsrRefusal>>;
 
 /// Nothing when the request failed as a whole.
-async fn send(node: &Arc<Node>, proposals: &[Proposal]) -> Option<Answers> {
+async fn send(node: &Arc<Node>, proposals: &[IsrProposal]) -> Option<Answers> {
     let epoch = node.epoch()?;
     let command = v1::AlterPartitionRequest {
         broker: node.id.0,
@@ -81,14 +81,14 @@ async fn send(node: &Arc<Node>, proposals: &[Proposal]) -> Option<Answers> {
     Some(reply.partitions.into_iter().filter_map(outcome).collect())
 }
 
-fn proposed(proposal: &Proposal) -> v1::PartitionProposal {
+fn proposed(proposal: &IsrProposal) -> v1::PartitionProposal {
     v1::PartitionProposal {
         topic_id: proposal.partition.topic.to_string(),
         partition: proposal.partition.index.0,
         leader_epoch: proposal.leader_epoch.0,
         partition_epoch: proposal.partition_epoch.0,
         in_sync: proposal
-            .in_sync
+            .isr
             .iter()
             .map(|member| v1::InSyncMember {
                 broker: member.broker.0,
@@ -99,7 +99,7 @@ fn proposed(proposal: &Proposal) -> v1::PartitionProposal {
     }
 }
 
-fn outcome(outcome: v1::PartitionOutcome) -> Option<(PartitionId, Result<PartitionState, IsrRefusal>)> {
+fn outcome(outcome: v1::PartitionOutcome) -> Option<(PartitionId, Result<LeaderAndIsr, IsrRefusal>)> {
     let topic: Uuid = outcome.topic_id.parse().ok()?;
     let partition = PartitionId {
         topic: TopicId(topic),
@@ -107,10 +107,10 @@ fn outcome(outcome: v1::PartitionOutcome) -> Option<(PartitionId, Result<Partiti
     };
     let result = match &outcome.refused {
         Some(refusal) => Err(refused(refusal)),
-        None => Ok(PartitionState {
+        None => Ok(LeaderAndIsr {
             leader: outcome.leader.map(BrokerId),
             leader_epoch: LeaderEpoch(outcome.leader_epoch),
-            in_sync: outcome.in_sync.iter().copied().map(BrokerId).collect(),
+            isr: outcome.in_sync.iter().copied().map(BrokerId).collect(),
             epoch: PartitionEpoch(outcome.partition_epoch),
         }),
     };
@@ -132,12 +132,12 @@ fn refused(refusal: &v1::Refusal) -> IsrRefusal {
     }
 }
 
-fn deliver(node: &Node, proposal: &Proposal, outcome: Result<PartitionState, IsrRefusal>) {
+fn deliver(node: &Node, proposal: &IsrProposal, outcome: Result<LeaderAndIsr, IsrRefusal>) {
     if let Err(refusal) = &outcome {
         debug!(partition = %proposal.partition, ?refusal, "a proposal for an in-sync set is refused");
     }
     if let Some(hosted) = node.partitions.get(proposal.partition) {
-        let answer = IsrAnswer {
+        let answer = AlterPartitionResult {
             leader_epoch: proposal.leader_epoch,
             partition_epoch: proposal.partition_epoch,
             outcome,

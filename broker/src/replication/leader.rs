@@ -12,8 +12,11 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::fetcher::{Answer, Effect, Failure, Fetcher, Next, Outcome, Plan, RequestId};
-use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart};
+use broker_core::fetcher::{
+    Effect, FetchAction, FetchPlan, FetchRequestId, LogWriteOutcome, PartitionError, PartitionResponse,
+    ReplicaFetcher,
+};
+use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -39,7 +42,7 @@ use crate::storage::follower::{FetchedPart, Work};
 const THROTTLE_PAUSE: Duration = Duration::from_millis(50);
 
 /// What became of a fetch.
-type Fetched = (RequestId, io::Result<(FetchResponse, Link)>);
+type Fetched = (FetchRequestId, io::Result<(FetchResponse, Link)>);
 
 /// What became of something about one partition, under the leadership for which it was asked.
 type OfPartition = (PartitionId, LeaderEpoch, Answered);
@@ -47,9 +50,9 @@ type OfPartition = (PartitionId, LeaderEpoch, Answered);
 /// What was asked about one partition.
 enum Answered {
     /// Nothing became of it where the lane has taken up another role: it gives another order.
-    Worked(WorkKind, Option<Outcome>),
-    LeaderEnd(Result<Offset, Failure>),
-    LeaderStart(Result<Offset, Failure>),
+    Worked(WorkKind, Option<LogWriteOutcome>),
+    LeaderEnd(Result<Offset, PartitionError>),
+    LeaderStart(Result<Offset, PartitionError>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +72,7 @@ enum Trouble {
 struct Leader {
     node: Arc<Node>,
     id: BrokerId,
-    fetcher: Fetcher,
+    fetcher: ReplicaFetcher,
     /// The names of the partitions that are followed.
     followed: HashMap<PartitionId, TopicPartition>,
     links: Vec<Link>,
@@ -83,7 +86,7 @@ struct Leader {
 
 /// Fetches until the node stops.
 pub async fn run(node: Arc<Node>, id: BrokerId, mut orders: UnboundedReceiver<FetchOrder>) {
-    let fetcher = Fetcher::of(id, node.settings.replica_fetch.backoff);
+    let fetcher = ReplicaFetcher::new(id, node.settings.replica_fetch.backoff);
     let mut leader = Leader {
         node,
         id,
@@ -128,12 +131,14 @@ impl Leader {
             } => {
                 info!(partition = %name, %leader, %leader_epoch, from = log.end.0.0, "following");
                 self.followed.insert(partition, name);
-                let effects = self.fetcher.follow(partition, leader_epoch, log, watermark);
+                let effects = self
+                    .fetcher
+                    .add_partition(partition, leader_epoch, log, watermark);
                 self.carry_out(effects);
             }
             FetchOrder::Stop(partition) => {
                 self.followed.remove(&partition);
-                self.fetcher.unfollow(partition);
+                self.fetcher.remove_partition(partition);
                 if self.fetcher.is_idle() {
                     self.links.clear();
                 }
@@ -145,29 +150,32 @@ impl Leader {
     fn send_what_is_due(&mut self) -> Option<Duration> {
         loop {
             match self.next() {
-                Next::Send(plan) => self.send(plan),
-                Next::WaitUntil(moment) => return Some(moment.since(self.node.now())),
-                Next::Wait => return None,
+                FetchAction::Send(plan) => self.send(plan),
+                FetchAction::WaitUntil(moment) => return Some(moment.since(self.node.now())),
+                FetchAction::Wait => return None,
             }
         }
     }
 
-    fn next(&mut self) -> Next {
+    fn next(&mut self) -> FetchAction {
         let (node, now) = (&self.node, self.node.now());
-        if node.follower_throttle.lock().is_off() {
-            return self.fetcher.next(now);
+        if node.follower_throttle.lock().is_disabled() {
+            return self.fetcher.next_action(now);
         }
         let (throttle, published) = (node.follower_throttle.lock(), node.published.load());
         let mut holds_any = false;
-        let next = self.fetcher.next_but(now, |partition, end| {
+        let next = self.fetcher.next_action_excluding(now, |partition, end| {
             let copy = (partition, node.id);
-            let is_held = throttle.covers(&published.image, copy) && throttle.holds_back(copy, end.0, 0, now);
+            let is_held = throttle.is_throttled(&published.image, copy)
+                && throttle.is_quota_exceeded(copy, end.0, 0, now);
             holds_any |= is_held;
             is_held
         });
         match next {
-            Next::WaitUntil(moment) if holds_any => Next::WaitUntil(moment.min(now.after(THROTTLE_PAUSE))),
-            Next::Wait if holds_any => Next::WaitUntil(now.after(THROTTLE_PAUSE)),
+            FetchAction::WaitUntil(moment) if holds_any => {
+                FetchAction::WaitUntil(moment.min(now.after(THROTTLE_PAUSE)))
+            }
+            FetchAction::Wait if holds_any => FetchAction::WaitUntil(now.after(THROTTLE_PAUSE)),
             next => next,
         }
     }
@@ -175,25 +183,25 @@ impl Leader {
     /// Charges what came of a log that is committed so far, if it is throttled.
     fn charge(&self, partition: PartitionId, bytes: usize, watermark: HighWatermark) {
         let (mut throttle, copy) = (self.node.follower_throttle.lock(), (partition, self.node.id));
-        if throttle.covers(&self.node.published.load().image, copy) {
-            throttle.take(copy, bytes as u64, watermark.0, self.node.now());
+        if throttle.is_throttled(&self.node.published.load().image, copy) {
+            throttle.record(copy, bytes as u64, watermark.0, self.node.now());
         }
     }
 
-    fn send(&mut self, plan: Plan) {
+    fn send(&mut self, plan: FetchPlan) {
         let link = self.link_for(&plan);
         let address = self.address();
         let node = Arc::clone(&self.node);
         let patience = node.settings.replica_fetch.socket_timeout;
-        let Plan { request, fetches } = plan;
+        let FetchPlan { request, fetches } = plan;
         self.fetches.push(Box::pin(async move {
             let result = async {
                 let mut link = usable(link, address, &node).await?;
-                let fetch = request::fetch(&node, &link.told.say(&fetches));
+                let fetch = request::fetch(&node, &link.told.build_request(&fetches));
                 let response = link.call(request::FETCH_VERSION, &fetch, patience).await?;
                 match response.error_code.is_error() {
-                    true => link.told.refused(),
-                    false => link.told.answered(request::session_of(&response)),
+                    true => link.told.on_error(),
+                    false => link.told.on_response(request::session_of(&response)),
                 }
                 io::Result::Ok((response, link))
             };
@@ -202,9 +210,9 @@ impl Leader {
     }
 
     /// The connection over which the least is to be said.
-    fn link_for(&mut self, plan: &Plan) -> Option<Link> {
+    fn link_for(&mut self, plan: &FetchPlan) -> Option<Link> {
         let links = self.links.iter().enumerate();
-        let best = links.max_by_key(|(_, link)| link.told.known(&plan.fetches));
+        let best = links.max_by_key(|(_, link)| link.told.count_unchanged(&plan.fetches));
         let at = best.map(|(at, _)| at)?;
         Some(self.links.swap_remove(at))
     }
@@ -267,22 +275,24 @@ impl Leader {
         let effects = match answered {
             Answered::Worked(_, None) => Vec::new(),
             Answered::Worked(WorkKind::Append, Some(outcome)) => {
-                fetcher.appended(partition, leader_epoch, outcome, now);
+                fetcher.on_appended(partition, leader_epoch, outcome, now);
                 Vec::new()
             }
             Answered::Worked(WorkKind::Cut, Some(outcome)) => {
-                fetcher.truncated(partition, leader_epoch, outcome, now);
+                fetcher.on_truncated(partition, leader_epoch, outcome, now);
                 Vec::new()
             }
-            Answered::LeaderEnd(end) => fetcher.leader_end(partition, leader_epoch, end.map(LogEnd), now),
+            Answered::LeaderEnd(end) => {
+                fetcher.on_latest_offset(partition, leader_epoch, end.map(LogEnd), now)
+            }
             Answered::LeaderStart(start) => {
-                fetcher.leader_start(partition, leader_epoch, start.map(LogStart), now)
+                fetcher.on_earliest_offset(partition, leader_epoch, start.map(LogStart), now)
             }
         };
         self.carry_out(effects);
     }
 
-    fn fetched(&mut self, request: RequestId, response: FetchResponse) {
+    fn fetched(&mut self, request: FetchRequestId, response: FetchResponse) {
         let mut answers = BTreeMap::new();
         self.records.clear();
         if response.error_code.is_error() {
@@ -302,24 +312,24 @@ impl Leader {
                     ErrorCode::NONE
                         if data.diverging_epoch.epoch != -1 && data.diverging_epoch.end_offset < 0 =>
                     {
-                        Answer::Failed(Failure::Passing)
+                        PartitionResponse::Error(PartitionError::Retriable)
                     }
                     ErrorCode::NONE if data.diverging_epoch.epoch != -1 => {
                         let epoch = LeaderEpoch(data.diverging_epoch.epoch);
-                        let theirs = EpochEnd {
+                        let theirs = EpochEndOffset {
                             epoch,
                             end: Offset(data.diverging_epoch.end_offset),
                         };
-                        Answer::Diverging {
-                            theirs,
-                            ours: self.own_epoch_end(partition, epoch),
+                        PartitionResponse::Diverging {
+                            leader_end: theirs,
+                            local_end: self.own_epoch_end(partition, epoch),
                         }
                     }
-                    ErrorCode::NONE => Answer::Records {
-                        watermark: HighWatermark(Offset(data.high_watermark)),
+                    ErrorCode::NONE => PartitionResponse::Records {
+                        high_watermark: HighWatermark(Offset(data.high_watermark)),
                         log_start: LogStart(Offset(data.log_start_offset)),
                     },
-                    error => Answer::Failed(failure(error)),
+                    error => PartitionResponse::Error(failure(error)),
                 };
                 if let Records::Bytes(bytes) = data.records {
                     self.records.insert(partition, bytes);
@@ -327,15 +337,15 @@ impl Leader {
                 answers.insert(partition, answer);
             }
         }
-        let effects = self.fetcher.answered(request, &answers, self.node.now());
+        let effects = self.fetcher.on_response(request, &answers, self.node.now());
         self.carry_out(effects);
     }
 
-    fn own_epoch_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEnd> {
+    fn own_epoch_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
         let hosted = self.node.partitions.get(partition)?;
         match hosted.log.end_offset_for_epoch(epoch) {
             partition_log::EpochEnd::Undefined => None,
-            partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd { epoch, end }),
+            partition_log::EpochEnd::At { epoch, end } => Some(EpochEndOffset { epoch, end }),
         }
     }
 
@@ -346,7 +356,7 @@ impl Leader {
                     partition,
                     leader_epoch,
                     at,
-                    watermark,
+                    high_watermark: watermark,
                     log_start,
                 } => {
                     let batches = self.records.remove(&partition).unwrap_or_default();
@@ -366,20 +376,20 @@ impl Leader {
                 } => {
                     self.work(partition, leader_epoch, Work::Truncate(to.0), WorkKind::Cut);
                 }
-                Effect::RestartAt {
+                Effect::TruncateFullyAndStartAt {
                     partition,
                     leader_epoch,
                     start,
                 } => {
                     self.work(partition, leader_epoch, Work::Restart(start), WorkKind::Cut);
                 }
-                Effect::AskLeaderEnd {
+                Effect::FetchLatestOffset {
                     partition,
                     leader_epoch,
                 } => {
                     self.ask(partition, leader_epoch, request::LATEST, Answered::LeaderEnd);
                 }
-                Effect::AskLeaderStart {
+                Effect::FetchEarliestOffset {
                     partition,
                     leader_epoch,
                 } => {
@@ -419,7 +429,7 @@ impl Leader {
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
         timestamp: i64,
-        answered: fn(Result<Offset, Failure>) -> Answered,
+        answered: fn(Result<Offset, PartitionError>) -> Answered,
     ) {
         let Some(name) = self.followed.get(&partition) else {
             return;
@@ -436,7 +446,7 @@ impl Leader {
             };
             let offset = match result.await {
                 Ok(response) => request::offset_of(&response),
-                Err(_) => Err(Failure::Passing),
+                Err(_) => Err(PartitionError::Retriable),
             };
             (partition, leader_epoch, answered(offset))
         }));
@@ -452,10 +462,10 @@ async fn usable(link: Option<Link>, address: Option<Address>, node: &Node) -> io
     }
 }
 
-fn failure(error: ErrorCode) -> Failure {
+fn failure(error: ErrorCode) -> PartitionError {
     match error {
-        ErrorCode::OFFSET_OUT_OF_RANGE => Failure::OutOfRange,
-        ErrorCode::FENCED_LEADER_EPOCH => Failure::FencedLeaderEpoch,
-        _ => Failure::Passing,
+        ErrorCode::OFFSET_OUT_OF_RANGE => PartitionError::OutOfRange,
+        ErrorCode::FENCED_LEADER_EPOCH => PartitionError::FencedLeaderEpoch,
+        _ => PartitionError::Retriable,
     }
 }

@@ -5,7 +5,7 @@
 use std::io;
 use std::time::Duration;
 
-use broker_core::fetcher::Told;
+use broker_core::fetcher::FetchSessionHandler;
 use futures::FutureExt;
 use host::Clock;
 use ids::{BrokerId, Moment};
@@ -66,7 +66,7 @@ pub struct Link {
     /// When another one is to take its place, because the login over it ends soon.
     renewed_at: Option<Moment>,
     /// What its peer was told to fetch over it.
-    pub told: Told,
+    pub told: FetchSessionHandler,
 }
 
 impl Link {
@@ -101,7 +101,7 @@ impl Link {
             address,
             next: 0,
             renewed_at: None,
-            told: Told::default(),
+            told: FetchSessionHandler::default(),
         }
     }
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::fetcher::{Failure, Saying};
+use broker_core::fetcher::{PartitionError, SessionDelta};
 use broker_core::session::SessionId;
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, TopicId};
 use partition_log::TopicPartition;
@@ -28,7 +28,7 @@ pub const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
 
 /// A fetch that says this.
-pub fn fetch(node: &Node, saying: &Saying) -> FetchRequest {
+pub fn fetch(node: &Node, saying: &SessionDelta) -> FetchRequest {
     let settings = &node.settings.replica_fetch;
     let signed = |number: u32| i32::try_from(number).unwrap_or(i32::MAX);
     let mut topics: Vec<FetchTopic> = Vec::new();
@@ -109,15 +109,15 @@ pub fn list_offsets(
 }
 
 /// The one offset that such a question is answered with.
-pub fn offset_of(response: &ListOffsetsResponse) -> Result<Offset, Failure> {
+pub fn offset_of(response: &ListOffsetsResponse) -> Result<Offset, PartitionError> {
     let partition = response.topics.first().and_then(|topic| topic.partitions.first());
     match partition {
         Some(partition) if partition.error_code == ErrorCode::NONE && 0 <= partition.offset => {
             Ok(Offset(partition.offset))
         }
         Some(partition) if partition.error_code == ErrorCode::FENCED_LEADER_EPOCH => {
-            Err(Failure::FencedLeaderEpoch)
+            Err(PartitionError::FencedLeaderEpoch)
         }
-        _ => Err(Failure::Passing),
+        _ => Err(PartitionError::Retriable),
     }
 }

@@ -41,16 +41,19 @@ pub async fn run(node: Arc<Node>, testify: impl Fn(Vec<WitnessReport>, bool)) {
         let newest = Arc::clone(&node.published.load().image);
         if !Arc::ptr_eq(&image, &newest) {
             image = newest;
-            witness.watch(&image);
+            witness.update_neighbours(&image);
         }
-        links.retain(|neighbour, _| witness.watches(*neighbour));
+        links.retain(|neighbour, _| witness.is_neighbour(*neighbour));
         for effect in witness.step(event, node.now()) {
             match effect {
-                Effect::Ask(neighbour) => {
+                Effect::Probe(neighbour) => {
                     let address = Address::of(&image, neighbour.0, &node.settings.inter_broker_listener);
                     asked.push(ask(&node, neighbour, address, links.remove(&neighbour)));
                 }
-                Effect::Testify { testimony, is_urgent } => testify(testimony, is_urgent),
+                Effect::Report {
+                    witness_reports: testimony,
+                    is_urgent,
+                } => testify(testimony, is_urgent),
             }
         }
     }
@@ -74,14 +77,14 @@ async fn ask(
     };
     let event = match answered.as_ref().map_err(io::Error::kind) {
         // Who refuses a login is there.
-        Ok(_) | Err(ErrorKind::PermissionDenied) => Event::Answered(neighbour),
+        Ok(_) | Err(ErrorKind::PermissionDenied) => Event::ProbeSucceeded(neighbour),
         Err(
             ErrorKind::ConnectionRefused
             | ErrorKind::ConnectionReset
             | ErrorKind::BrokenPipe
             | ErrorKind::UnexpectedEof,
-        ) => Event::Unanswered(neighbour, FailureKind::ClosedPort),
-        Err(_) => Event::Unanswered(neighbour, FailureKind::Unresponsive),
+        ) => Event::ProbeFailed(neighbour, FailureKind::ClosedPort),
+        Err(_) => Event::ProbeFailed(neighbour, FailureKind::Unresponsive),
     };
     (neighbour, answered.ok(), event)
 }

@@ -1,27 +1,27 @@
 //! How a run ended, as whoever started the process is told.
 
-use broker_core::lifecycle::Cause;
+use broker_core::lifecycle::StopCause;
 use host::ExitReason;
 
 /// How a run ends that stopped for this reason.
-pub fn of(cause: &Cause) -> ExitReason {
+pub fn of(cause: &StopCause) -> ExitReason {
     match cause {
-        Cause::Released
-        | Cause::NothingToHandOver
-        | Cause::ShutdownTimedOut
-        | Cause::NoControllerAnswers
-        | Cause::AskedAgain
-        | Cause::Orphaned => ExitReason::Stopped,
-        Cause::RegistrationTimedOut => {
+        StopCause::Released
+        | StopCause::NothingToHandOver
+        | StopCause::ShutdownTimedOut
+        | StopCause::NoControllerAnswers
+        | StopCause::AskedAgain
+        | StopCause::Orphaned => ExitReason::Stopped,
+        StopCause::RegistrationTimedOut => {
             ExitReason::Failed("no controller took this broker's registration in time".into())
         }
-        Cause::RegistrationRefused(why) => {
+        StopCause::RegistrationRefused(why) => {
             ExitReason::StartupFailed(vec![format!("the registration is refused: {why}")])
         }
-        Cause::DirectoryFailureNotReported(directory) => ExitReason::Failed(format!(
+        StopCause::DirectoryFailureNotReported(directory) => ExitReason::Failed(format!(
             "the failure of log directory {directory} could not be reported"
         )),
-        Cause::EveryDirectoryFailed => ExitReason::Failed(
+        StopCause::EveryDirectoryFailed => ExitReason::Failed(
             "every log directory is offline; see to the disks of log.dirs, then start this broker again"
                 .into(),
         ),

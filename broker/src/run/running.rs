@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::lifecycle::{Cause, CleanStop};
+use broker_core::lifecycle::{CleanShutdownMarker, StopCause};
 use host::ExitReason;
 use ids::{IncarnationId, Moment};
 use net::BoundSockets;
@@ -118,7 +118,7 @@ impl Running {
             tokio::select! {
                 changed = self.life.changed() => {
                     if changed.is_err() {
-                        return self.close(&Cause::Orphaned).await;
+                        return self.close(&StopCause::Orphaned).await;
                     }
                 }
                 () = signals.wait_for_stop() => {
@@ -179,7 +179,7 @@ impl Running {
     }
 
     /// Closes the logs, writes the checkpoints, then the mark (L-24).
-    async fn close(self, cause: &Cause) -> ExitReason {
+    async fn close(self, cause: &StopCause) -> ExitReason {
         let begun = self.node.clock.now();
         self.say_if_not_let_go(cause);
         self.stopping.send_replace(true);
@@ -208,7 +208,7 @@ impl Running {
             marks.extend(closed.await.unwrap_or_default());
         }
         let (dirs, loading) = (Arc::clone(&self.node.dirs), self.node.loading());
-        let stop = CleanStop::of(self.node.epoch(), self.incarnation, dirs.clean_stop());
+        let stop = CleanShutdownMarker::for_shutdown(self.node.epoch(), self.incarnation, dirs.clean_stop());
         let written = tokio::task::spawn_blocking(move || {
             // The checkpoints tell of logs that were not opened, too; what lanes know would take their place.
             let written = match loading {
@@ -234,11 +234,11 @@ impl Running {
     }
 
     /// The stop is as clean as any other (R1.16), but what this broker leads may have no leader for a while.
-    fn say_if_not_let_go(&self, cause: &Cause) {
+    fn say_if_not_let_go(&self, cause: &StopCause) {
         let why = match cause {
-            Cause::ShutdownTimedOut => "the controller did not let it go in time",
-            Cause::NoControllerAnswers => "no controller answers",
-            Cause::AskedAgain => "it was asked to stop again",
+            StopCause::ShutdownTimedOut => "the controller did not let it go in time",
+            StopCause::NoControllerAnswers => "no controller answers",
+            StopCause::AskedAgain => "it was asked to stop again",
             _ => return,
         };
         let led = self.node.partitions.led();
@@ -251,7 +251,7 @@ impl Running {
     async fn fail(self, reason: &Reason) -> ExitReason {
         error!(%reason, "stopping");
         let why = reason.to_string();
-        self.close(&Cause::Orphaned).await;
+        self.close(&StopCause::Orphaned).await;
         ExitReason::Failed(why)
     }
 }

@@ -6,9 +6,9 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::follow::Follower;
-use broker_core::lifecycle::{Lifecycle, Timing};
-use broker_core::replica::Proposal;
+use broker_core::follow::MetadataLoader;
+use broker_core::lifecycle::{BrokerLifecycle, LifecycleConfig};
+use broker_core::replica::IsrProposal;
 use ids::{IncarnationId, Uuid};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::watch;
@@ -50,7 +50,7 @@ pub fn network_threads() -> usize {
 /// When the system gives no thread.
 pub fn lanes(
     node: &Arc<Node>,
-    proposals: UnboundedSender<Proposal>,
+    proposals: UnboundedSender<IsrProposal>,
     fetching: UnboundedSender<FetchOrder>,
     doomed: UnboundedSender<(Duration, Doomed)>,
 ) -> std::io::Result<Vec<LaneHandle>> {
@@ -77,7 +77,7 @@ pub fn lanes(
 
 /// Starts the session with the controllers; `life` tells how it goes. Returns what this process is called there.
 pub fn session(node: &Arc<Node>, told: UnboundedReceiver<Told>, life: watch::Sender<Life>) -> IncarnationId {
-    let timing = Timing {
+    let timing = LifecycleConfig {
         heartbeat_interval: node.settings.heartbeat_interval,
         session_timeout: node.settings.session_timeout,
         registration_timeout: node.settings.registration_timeout,
@@ -86,7 +86,7 @@ pub fn session(node: &Arc<Node>, told: UnboundedReceiver<Told>, life: watch::Sen
     let mut bits = [0; 16];
     node.entropy.fill(&mut bits);
     let incarnation = IncarnationId(Uuid::from_random_bits(u128::from_be_bytes(bits)));
-    let lifecycle = Lifecycle::new(timing, node.now());
+    let lifecycle = BrokerLifecycle::new(timing, node.now());
     let session = Session::new(Arc::clone(node), lifecycle, incarnation, life);
     session.listen(told);
     essential::spawn("session", session.run());
@@ -108,8 +108,8 @@ pub fn following(
     } else {
         idle
     };
-    let follower = Follower::new(Some(node.known_cluster_id()), count, idle, node.now())
-        .of_process(node.id, incarnation);
+    let follower = MetadataLoader::new(Some(node.known_cluster_id()), count, idle, node.now())
+        .with_incarnation(node.id, incarnation);
     essential::spawn(
         "metadata",
         Following::new(Arc::clone(node), follower, lanes.to_vec(), told.clone()).run(),

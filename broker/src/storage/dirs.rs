@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 
-use broker_core::names::Names;
+use broker_core::names::LogOwners;
 use host::Clock;
 use ids::{DirectoryId, Moment, PartitionId};
 use parking_lot::Mutex;
@@ -53,7 +53,7 @@ pub struct Dirs {
     /// Copies that an earlier process was moving.
     moving: Mutex<Moving>,
     /// Names change hands only under this lock; it comes before all others.
-    owners: Mutex<Names<TopicPartition>>,
+    owners: Mutex<LogOwners<TopicPartition>>,
     /// Taken after a directory's lock.
     cuts: Mutex<Cuts>,
     failed: Mutex<Vec<DirIndex>>,

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender};
 use std::sync::{Arc, OnceLock, Weak};
 
-use broker_core::lanes::Action;
+use broker_core::lanes::ReplicaChange;
 use broker_core::offsets::LogStart;
 use broker_core::produce::{Acks, WaitOutcome, WaiterId};
-use broker_core::replica::{DeletionRefusal, FollowerFetch, IsrAnswer};
+use broker_core::replica::{AlterPartitionResult, DeleteRecordsRefusal, FollowerFetch};
 use ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use parking_lot::Mutex;
@@ -56,11 +56,11 @@ pub enum Event {
     /// This broker fetched from a leader.
     Fetched(FetchedPart),
     /// The controller answered a proposal.
-    IsrAnswered(PartitionId, IsrAnswer),
+    IsrAnswered(PartitionId, AlterPartitionResult),
     /// The metadata changed.
     Metadata {
         /// What it asks of the partitions of this lane.
-        actions: Vec<Action>,
+        actions: Vec<ReplicaChange>,
         /// The image that it leads to.
         image: Arc<Image>,
         /// Called when everything is done; calls come in the order of the events.
@@ -121,7 +121,7 @@ pub struct Deletion {
 #[derive(Debug)]
 pub enum DeletionFailure {
     /// This broker may not, or not so much.
-    Refused(DeletionRefusal),
+    Refused(DeleteRecordsRefusal),
     /// The topic's `cleanup.policy` keeps what is not superseded (L-27).
     NotByPolicy,
     /// The disk failed.

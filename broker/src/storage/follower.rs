@@ -2,7 +2,7 @@
 //!
 //! Must not: decide; [`broker_core::fetcher`] does.
 
-use broker_core::fetcher::Outcome;
+use broker_core::fetcher::LogWriteOutcome;
 use broker_core::offsets::{HighWatermark, LogStart};
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, PartitionId};
@@ -45,7 +45,7 @@ pub struct FetchedPart {
     /// What is to be done.
     pub work: Work,
     /// Told what became of it; dropped where the replica follows somebody else by now, or leads, or is gone.
-    pub done: oneshot::Sender<Outcome>,
+    pub done: oneshot::Sender<LogWriteOutcome>,
 }
 
 impl FetchedPart {

@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use broker_core::fetch::Followers;
-use broker_core::replica::{Assignment, Replica, Serving, View};
+use broker_core::fetch::ReplicaSelector;
+use broker_core::replica::{Replica, ReplicaAssignment, ReplicaView, ServingState};
 use ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::{LogEndPosition, LogReport, Partition};
 use parking_lot::{Mutex, RwLock};
@@ -39,7 +39,7 @@ pub struct Hosted {
     /// Fetches that wait here.
     pub waits: WaitingFetches,
     /// What fetches have told of its followers; empty unless consumers are sent to them (F-44).
-    pub followers: Mutex<Followers>,
+    pub followers: Mutex<ReplicaSelector>,
     /// What its topic counts.
     pub traffic: Arc<TopicTraffic>,
     /// While this broker follows: how many committed records of the leader were missing here after the last fetch.
@@ -63,7 +63,7 @@ impl Hosted {
         let bounds = self.log.bounds();
         let last = ids::Offset(bounds.log_end.0 - 1);
         let last_epoch = self.log.epochs().epoch_for_offset(last);
-        let leads = matches!(view.serving, Serving::Leader { .. });
+        let leads = matches!(view.serving, ServingState::Leader { .. });
         let committed_end = match i64::try_from(self.lag.load(Ordering::Relaxed)) {
             Ok(lag @ 1..) if !leads => bounds.log_end.0.saturating_add(lag),
             _ => bounds.high_watermark.0,
@@ -87,9 +87,9 @@ impl Hosted {
 #[derive(Clone, Debug)]
 pub struct Seen {
     /// Role, leader, epoch.
-    pub view: View,
+    pub view: ReplicaView,
     /// What the image says of it.
-    pub assignment: Assignment,
+    pub assignment: ReplicaAssignment,
     /// The last leadership that this broker had, if any since it started.
     pub led: Option<LeaderEpoch>,
 }
@@ -98,7 +98,7 @@ impl Seen {
     /// A replica as it is now; `led` is what was seen before.
     pub fn of(replica: &Replica, led: Option<LeaderEpoch>) -> Seen {
         let view = replica.view();
-        let leads = matches!(view.serving, Serving::Leader { .. });
+        let leads = matches!(view.serving, ServingState::Leader { .. });
         let led = if leads { Some(view.leader_epoch) } else { led };
         Seen {
             view,
@@ -175,7 +175,7 @@ impl Partitions {
     pub fn led(&self) -> usize {
         let mut led = 0;
         self.each(|hosted| {
-            let leads = matches!(hosted.seen.load().view.serving, Serving::Leader { .. });
+            let leads = matches!(hosted.seen.load().view.serving, ServingState::Leader { .. });
             led += usize::from(leads);
         });
         led

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
-use broker_core::lanes::Action;
-use broker_core::replica::Assignment;
+use broker_core::lanes::ReplicaChange;
+use broker_core::replica::ReplicaAssignment;
 use ids::{Moment, PartitionId};
 use metadata::image::Image;
 use parking_lot::Mutex;
@@ -86,7 +86,7 @@ struct Lane {
     handle: LaneHandle,
     owned: HashMap<PartitionId, Owned>,
     /// Partitions whose log waits for what had run out, such as room on the disk.
-    unopened: HashMap<PartitionId, (Assignment, Arc<Image>)>,
+    unopened: HashMap<PartitionId, (ReplicaAssignment, Arc<Image>)>,
     /// When opening them is tried again.
     open_again: Moment,
     waits: Waits,
@@ -269,31 +269,31 @@ impl Lane {
         }
     }
 
-    fn act(&mut self, action: Action, configs: &mut LogConfigs<'_>) {
+    fn act(&mut self, action: ReplicaChange, configs: &mut LogConfigs<'_>) {
         let partition = action.partition();
         match action {
-            Action::Delete(_) | Action::Stop(_) => {
+            ReplicaChange::Delete(_) | ReplicaChange::Stop(_) => {
                 self.unopened.remove(&partition);
                 match self.owned.remove(&partition) {
                     Some(owned) => owned.delete(&self.shared, &mut self.waits),
                     None => self.shared.partitions.remove(partition),
                 }
             }
-            Action::Create(assignment)
-            | Action::Lead(assignment)
-            | Action::Follow(assignment)
-            | Action::Refresh(assignment) => match self.owned.get_mut(&partition) {
+            ReplicaChange::Create(assignment)
+            | ReplicaChange::MakeLeader(assignment)
+            | ReplicaChange::MakeFollower(assignment)
+            | ReplicaChange::Update(assignment) => match self.owned.get_mut(&partition) {
                 Some(owned) => owned.assigned(&self.shared, &mut self.waits, assignment, configs),
                 None => self.open(assignment, configs),
             },
-            Action::Configure(_) => match self.unopened.get_mut(&partition) {
+            ReplicaChange::Reconfigure(_) => match self.unopened.get_mut(&partition) {
                 Some((_, waiting_with)) => *waiting_with = Arc::clone(configs.image),
                 None => self.with(partition, |owned, shared, _| owned.configure(shared, configs)),
             },
         }
     }
 
-    fn open(&mut self, assignment: Assignment, configs: &mut LogConfigs<'_>) {
+    fn open(&mut self, assignment: ReplicaAssignment, configs: &mut LogConfigs<'_>) {
         let partition = assignment.partition;
         self.unopened.remove(&partition);
         match Owned::open(

@@ -17,7 +17,7 @@ mod transactions;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use broker_core::fetch::Wake;
+use broker_core::fetch::WakeReason;
 use broker_core::fetcher::LocalLog;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::produce::Acks;
@@ -94,8 +94,8 @@ impl Owned {
     fn watermark(&self) -> HighWatermark {
         match self.replica.role() {
             Role::Offline(_) => HighWatermark(self.log.bounds().high_watermark),
-            Role::Leading(leading) => leading.log().watermark,
-            Role::Following(following) => following.log().watermark,
+            Role::Leader(leading) => leading.log().high_watermark,
+            Role::Follower(following) => following.log().high_watermark,
         }
     }
 
@@ -124,9 +124,9 @@ impl Owned {
                     );
                 }
                 Effect::StopFetching => self.order(shared, FetchOrder::Stop(self.hosted.id)),
-                Effect::WatermarkMoved { to } => {
+                Effect::HighWatermarkMoved { to } => {
                     self.publish_watermark(to);
-                    self.hosted.waits.wake(Wake::WatermarkMoved);
+                    self.hosted.waits.wake(WakeReason::HighWatermarkMoved);
                 }
                 Effect::LogStartMoved { to } => {
                     if let Err(error) = self.log.increment_log_start(to.0) {
@@ -137,7 +137,7 @@ impl Owned {
                     // The other end lives as long as the node.
                     let _ = shared.proposals.send(proposal);
                 }
-                Effect::InSyncChanged { in_sync } => {
+                Effect::IsrChanged { isr: in_sync } => {
                     self.count_change(shared, in_sync.len());
                     self.publish_role();
                     let members: Vec<i32> = in_sync.iter().map(|broker| broker.0).collect();
@@ -150,7 +150,7 @@ impl Owned {
                 }
                 Effect::RoleChanged => {
                     self.publish_role();
-                    self.hosted.waits.wake(Wake::RoleChanged);
+                    self.hosted.waits.wake(WakeReason::RoleChanged);
                 }
             }
         }
@@ -209,7 +209,7 @@ impl Owned {
 
     fn leave_service(&mut self, shared: &Shared, waits: &mut Waits) {
         self.give_up_answers(shared, waits);
-        let effects = self.replica.log_failed();
+        let effects = self.replica.on_log_failed();
         self.carry_out(shared, waits, effects);
         self.publish_role();
     }

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use broker_core::produce::WaiterId;
-use broker_core::replica::{MinInSync, Proposal};
+use broker_core::replica::{IsrProposal, MinIsr};
 use host::{Clock, WallMs};
 use ids::{BrokerId, Moment, PartitionId, TopicId};
 use metadata::config::{ConfigLayer, ConfigLayers, NodeConfig, TopicSettings, broker_value};
@@ -56,7 +56,7 @@ pub struct Shared {
     /// Watches what threads of the network write.
     pub lookout: Arc<Lookout>,
     /// Where proposals for in-sync sets go.
-    pub proposals: UnboundedSender<Proposal>,
+    pub proposals: UnboundedSender<IsrProposal>,
     /// Where the wish to fetch goes.
     pub fetching: UnboundedSender<FetchOrder>,
     /// Where files go that are to be removed, with the time until then.
@@ -143,6 +143,6 @@ impl<'a> LogConfigs<'a> {
 }
 
 /// This broker's own `min.insync.replicas`, where no other says anything.
-pub fn configured_min_in_sync(config: &NodeConfig) -> MinInSync {
-    MinInSync(usize::try_from(config.integer("min.insync.replicas")).unwrap_or(1))
+pub fn configured_min_in_sync(config: &NodeConfig) -> MinIsr {
+    MinIsr(usize::try_from(config.integer("min.insync.replicas")).unwrap_or(1))
 }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use broker_core::fetcher::{LocalLog, Outcome};
-use broker_core::lanes::Action;
-use broker_core::lifecycle::CleanStop;
+use broker_core::fetcher::{LocalLog, LogWriteOutcome};
+use broker_core::lanes::ReplicaChange;
+use broker_core::lifecycle::CleanShutdownMarker;
 use broker_core::offsets::{HighWatermark, LogStart};
-use broker_core::replica::{Assignment, MinInSync, Serving};
+use broker_core::replica::{MinIsr, ReplicaAssignment, ServingState};
 use bytes::Bytes;
 use host::{Disk, SeededEntropy, SimClock, SimDisk, WallMs};
 use ids::{
@@ -52,8 +52,8 @@ pub(super) struct Follower {
 }
 
 /// What broker 1 leaves when it ends in order.
-pub(super) fn clean_stop() -> CleanStop {
-    CleanStop {
+pub(super) fn clean_stop() -> CleanShutdownMarker {
+    CleanShutdownMarker {
         epoch: BrokerEpoch(7),
         unserved: vec![IncarnationId(Uuid(70))],
     }
@@ -119,7 +119,7 @@ pub(super) fn image(flush_messages: &str) -> Arc<Image> {
 impl Follower {
     pub(super) fn new() -> Follower {
         let follower = Follower::on(SimDisk::new());
-        follower.told(&image("1"), Action::Create);
+        follower.told(&image("1"), ReplicaChange::Create);
         follower
     }
 
@@ -167,7 +167,7 @@ impl Follower {
     }
 
     /// What readers get to see of the partition, when everything that was sent is done.
-    pub(super) fn serving(&self) -> Option<Serving> {
+    pub(super) fn serving(&self) -> Option<ServingState> {
         let _ = self.marks();
         let hosted = self.partitions.get(ORDERS)?;
         Some(hosted.seen.load().view.serving)
@@ -181,8 +181,8 @@ impl Follower {
         self.disk
     }
 
-    pub(super) fn told(&self, image: &Arc<Image>, action: fn(Assignment) -> Action) {
-        let assignment = Assignment::of(image, ORDERS, BrokerId(1), MinInSync(1)).unwrap();
+    pub(super) fn told(&self, image: &Arc<Image>, action: fn(ReplicaAssignment) -> ReplicaChange) {
+        let assignment = ReplicaAssignment::from_image(image, ORDERS, BrokerId(1), MinIsr(1)).unwrap();
         let (done, is_done) = oneshot::channel();
         self.lane.send(Event::Metadata {
             actions: vec![action(assignment)],
@@ -194,12 +194,12 @@ impl Follower {
 
     pub(super) fn work(&self, work: Work) -> LocalLog {
         match self.try_work(work) {
-            Outcome::Done(log) => log,
+            LogWriteOutcome::Done(log) => log,
             other => panic!("{other:?}"),
         }
     }
 
-    pub(super) fn try_work(&self, work: Work) -> Outcome {
+    pub(super) fn try_work(&self, work: Work) -> LogWriteOutcome {
         let (done, outcome) = oneshot::channel();
         self.lane.bring(Event::Fetched(FetchedPart {
             partition: ORDERS,

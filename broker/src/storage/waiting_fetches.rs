@@ -5,19 +5,23 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use broker_core::fetch::{Bound, Wake, woken_by};
+use broker_core::fetch::{FetchIsolation, WakeReason, should_wake};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// The waiting fetches of one partition.
 #[derive(Debug, Default)]
 pub struct WaitingFetches {
-    waiting: Mutex<Vec<(Bound, Arc<Notify>)>>,
+    waiting: Mutex<Vec<(FetchIsolation, Arc<Notify>)>>,
     /// How often those were woken, or would have been, who wait for each of [`BOUNDS`].
     wakes: [AtomicU32; BOUNDS.len()],
 }
 
-const BOUNDS: [Bound; 3] = [Bound::LogEnd, Bound::Watermark, Bound::LastStable];
+const BOUNDS: [FetchIsolation; 3] = [
+    FetchIsolation::LogEnd,
+    FetchIsolation::HighWatermark,
+    FetchIsolation::LastStable,
+];
 
 /// What had happened at a partition when somebody began to look at it.
 #[derive(Clone, Copy, Debug)]
@@ -30,7 +34,7 @@ impl WaitingFetches {
     }
 
     /// Registers a fetch that waits for this bound, until it is withdrawn. It is woken at once if it has missed something.
-    pub fn add(&self, bound: Bound, fetch: &Arc<Notify>, then: Looked) {
+    pub fn add(&self, bound: FetchIsolation, fetch: &Arc<Notify>, then: Looked) {
         self.waiting.lock().push((bound, Arc::clone(fetch)));
         let mut each = BOUNDS.into_iter().zip(then.0.into_iter().zip(self.looked().0));
         if each.any(|(of, (then, now))| of == bound && then != now) {
@@ -46,16 +50,16 @@ impl WaitingFetches {
     }
 
     /// Something happened here.
-    pub fn wake(&self, wake: Wake) {
+    pub fn wake(&self, wake: WakeReason) {
         for (_, wakes) in BOUNDS
             .into_iter()
             .zip(&self.wakes)
-            .filter(|(bound, _)| woken_by(wake, *bound))
+            .filter(|(bound, _)| should_wake(wake, *bound))
         {
             wakes.fetch_add(1, Ordering::SeqCst);
         }
         let waiting = self.waiting.lock();
-        for (_, fetch) in waiting.iter().filter(|(bound, _)| woken_by(wake, *bound)) {
+        for (_, fetch) in waiting.iter().filter(|(bound, _)| should_wake(wake, *bound)) {
             // A permit is stored when nobody waits at this moment, so that no event is lost.
             fetch.notify_one();
         }
@@ -72,14 +76,14 @@ mod tests {
     fn what_happened_between_the_look_and_the_wait_is_not_lost_and_wakes_only_whom_it_concerns() {
         let waits = WaitingFetches::default();
         let looked = waits.looked();
-        waits.wake(Wake::WatermarkMoved);
+        waits.wake(WakeReason::HighWatermarkMoved);
         let is_woken = |bound, looked| {
             let fetch = Arc::new(Notify::new());
             waits.add(bound, &fetch, looked);
             fetch.notified().now_or_never().is_some()
         };
-        assert!(is_woken(Bound::Watermark, looked));
-        assert!(!is_woken(Bound::LogEnd, looked));
-        assert!(!is_woken(Bound::Watermark, waits.looked()));
+        assert!(is_woken(FetchIsolation::HighWatermark, looked));
+        assert!(!is_woken(FetchIsolation::LogEnd, looked));
+        assert!(!is_woken(FetchIsolation::HighWatermark, waits.looked()));
     }
 }

@@ -5,10 +5,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{self, OFFSETS};
+use broker_core::coordinator::{self, GROUP_METADATA_TOPIC};
 use broker_core::group;
 use broker_core::produce::Acks;
-use broker_core::transaction::{self, Marked, Marker, Marking, TopicPartition, TransactionalId};
+use broker_core::transaction::{
+    self, MarkerRequest, MarkerResult, TopicPartition, TransactionalId, TxnMarker,
+};
 use futures::future::join_all;
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::Image;
@@ -30,10 +32,10 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Has markers written wherever their partitions are led, and tells of each leader when it has answered. Must be called inside
 /// the runtime.
-pub fn send(node: &Arc<Node>, marking: Marking, back: &WayBack) {
+pub fn send(node: &Arc<Node>, marking: MarkerRequest, back: &WayBack) {
     let image = Arc::clone(&node.published.load().image);
     let (id, marker) = (marking.id.clone(), marking.marker);
-    let routes = transaction::routes(&image, marking);
+    let routes = transaction::route_markers(&image, marking);
     routes.unsent.into_iter().for_each(|marked| back.marked(marked));
     for (leader, partitions) in routes.leaders {
         let (node, image, id, back) = (Arc::clone(node), Arc::clone(&image), id.clone(), back.clone());
@@ -60,7 +62,7 @@ async fn write_at(node: &Node, image: &Image, leader: BrokerId, markers: Markers
     }
 }
 
-fn sorted(id: TransactionalId, partitions: Vec<TopicPartition>, codes: &Codes) -> Marked {
+fn sorted(id: TransactionalId, partitions: Vec<TopicPartition>, codes: &Codes) -> MarkerResult {
     let is_done = |partition: &TopicPartition| match codes.get(partition).copied() {
         Some(ErrorCode::NONE) => true,
         // A later coordinator has finished this transaction, or somebody has by hand. No attempt would change that.
@@ -76,14 +78,14 @@ fn sorted(id: TransactionalId, partitions: Vec<TopicPartition>, codes: &Codes) -
         _ => false,
     };
     let (done, failed) = partitions.into_iter().partition(is_done);
-    Marked { id, done, failed }
+    MarkerResult { id, done, failed }
 }
 
 /// Writes a marker into partitions that this broker leads. A code for each, in their order.
 pub async fn write_here(
     node: &Node,
     image: &Image,
-    marker: Marker,
+    marker: TxnMarker,
     partitions: &[TopicPartition],
 ) -> Vec<ErrorCode> {
     join_all(
@@ -94,7 +96,12 @@ pub async fn write_here(
     .await
 }
 
-async fn write_one(node: &Node, image: &Image, marker: Marker, (topic, index): &TopicPartition) -> ErrorCode {
+async fn write_one(
+    node: &Node,
+    image: &Image,
+    marker: TxnMarker,
+    (topic, index): &TopicPartition,
+) -> ErrorCode {
     let place = image.topic_by_name(topic.as_str()).map(|topic| PartitionId {
         topic: topic.id,
         index: PartitionIndex(*index),
@@ -102,7 +109,7 @@ async fn write_one(node: &Node, image: &Image, marker: Marker, (topic, index): &
     let Some(hosted) = place.and_then(|place| node.partitions.get(place)) else {
         return ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
     };
-    if topic.as_str() == OFFSETS {
+    if topic.as_str() == GROUP_METADATA_TOPIC {
         return through_groups(node, hosted.id, marker).await;
     }
     let (batch, part) = convert::marker_to_log(marker, node.clock.wall().0);
@@ -128,10 +135,10 @@ async fn write_one(node: &Node, image: &Image, marker: Marker, (topic, index): &
 }
 
 /// Offsets count with their marker, so it is their coordinator that writes it (BC-106).
-async fn through_groups(node: &Node, place: PartitionId, marker: Marker) -> ErrorCode {
-    let request = coordinator::Request::Group(group::Request::End(marker));
+async fn through_groups(node: &Node, place: PartitionId, marker: TxnMarker) -> ErrorCode {
+    let request = coordinator::Request::Group(group::Request::CompleteTxn(marker));
     match node.coordinators.ask(Some(place), request).await {
-        Ok(coordinator::Reply::Group(group::Reply::End(result))) => {
+        Ok(coordinator::Reply::Group(group::Reply::CompleteTxn(result))) => {
             result.map_or_else(errors::of_group_marker, |()| ErrorCode::NONE)
         }
         Ok(_) => errors::CRASHED,

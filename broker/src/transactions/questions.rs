@@ -5,7 +5,9 @@
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
-use broker_core::transaction::{Add, Adding, Decision, Marker, TopicPartition, TransactionalId};
+use broker_core::transaction::{
+    AddMode, AddPartitions, TopicPartition, TransactionalId, TxnMarker, TxnResult,
+};
 use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic,
     AddPartitionsToTxnTransaction,
@@ -33,11 +35,11 @@ pub trait Question: Send + Sync + Sized + 'static {
     fn request(all: &[Self]) -> Self::Request;
 
     /// The answer to each, in their order.
-    fn answers(all: &[Self], response: <Self::Request as Request>::Response) -> Vec<Codes>;
+    fn answers(all: &[Self], response: <Self::Request>::Response) -> Vec<Codes>;
 }
 
 /// Is this in the transaction, or can it be added (T-19)?
-pub struct Verification(pub TransactionalId, pub Add);
+pub struct Verification(pub TransactionalId, pub AddPartitions);
 
 impl Question for Verification {
     type Request = AddPartitionsToTxnRequest;
@@ -50,7 +52,7 @@ impl Question for Verification {
             transactional_id: id.as_str().to_owned(),
             producer_id: add.producer.id.0,
             producer_epoch: add.producer.epoch,
-            verify_only: add.adding == Adding::VerifiesOnly,
+            verify_only: add.mode == AddMode::VerifyOnly,
             topics: convert::by_topic(&add.partitions)
                 .into_iter()
                 .map(topic)
@@ -89,7 +91,7 @@ impl Question for Verification {
 }
 
 /// Write this marker into these partitions (T-28).
-pub struct Markers(pub Marker, pub Vec<TopicPartition>);
+pub struct Markers(pub TxnMarker, pub Vec<TopicPartition>);
 
 impl Question for Markers {
     type Request = WriteTxnMarkersRequest;
@@ -104,7 +106,7 @@ impl Question for Markers {
         let marker = |Markers(marker, partitions): &Self| WritableTxnMarker {
             producer_id: marker.producer.id.0,
             producer_epoch: marker.producer.epoch,
-            transaction_result: marker.decision == Decision::Commit,
+            transaction_result: marker.txn_result == TxnResult::Commit,
             topics: convert::by_topic(partitions).into_iter().map(topic).collect(),
             coordinator_epoch: marker.coordinator_epoch.0,
             transaction_version: marker.version.level(),

@@ -6,9 +6,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{self, Kind};
+use broker_core::coordinator::{self, CoordinatorType};
 use broker_core::transaction::{
-    Add, Adding, Answer, Producer, Request, TopicPartition, TransactionalId, Version,
+    AddMode, AddPartitions, ProducerIdAndEpoch, Request, TopicPartition, TransactionVersion, TransactionalId,
+    TxnResponse,
 };
 use ids::ProducerId;
 use metadata::config::{Value, broker_value};
@@ -36,9 +37,9 @@ pub struct Writer<'a> {
     /// Its transactional id.
     pub id: &'a str,
     /// Its id and epoch.
-    pub producer: Producer,
+    pub producer: ProducerIdAndEpoch,
     /// What its request stands for (T-32).
-    pub version: Version,
+    pub version: TransactionVersion,
 }
 
 /// For each partition, with the first sequence that is to go there, the guard to append with, or what the coordinator said
@@ -50,8 +51,8 @@ pub async fn guards(
     partitions: &[(Arc<Hosted>, i32)],
 ) -> Vec<Result<Option<VerificationGuard>, ErrorCode>> {
     let adding = match writer.version {
-        Version::Two => Adding::Adds(Version::Two),
-        _ if is_verifying(node, image) => Adding::VerifiesOnly,
+        TransactionVersion::Two => AddMode::Add(TransactionVersion::Two),
+        _ if is_verifying(node, image) => AddMode::VerifyOnly,
         _ => return vec![Ok(None); partitions.len()],
     };
     let asked: Vec<_> = partitions
@@ -70,10 +71,10 @@ pub async fn guards(
         |hosted: &Hosted| -> TopicPartition { (hosted.name.topic.as_str().into(), hosted.name.partition) };
     let each = || partitions.iter().map(|(hosted, _)| hosted).zip(&guarded);
     let unverified = each().filter(|(_, guarded)| matches!(guarded, VerificationStatus::Required(_)));
-    let add = Add {
+    let add = AddPartitions {
         producer: writer.producer,
         partitions: unverified.map(|(hosted, _)| name(hosted)).collect(),
-        adding,
+        mode: adding,
     };
     let codes = match add.partitions.is_empty() {
         true => Codes::new(),
@@ -121,8 +122,8 @@ fn guard(hosted: &Hosted, writer: Writer<'_>, sequence: i32) -> oneshot::Receive
 }
 
 /// Asks the coordinator, wherever it is.
-async fn ask(node: &Node, image: &Image, id: TransactionalId, add: Add) -> Codes {
-    let (partitions, adding) = (add.partitions.clone(), add.adding);
+async fn ask(node: &Node, image: &Image, id: TransactionalId, add: AddPartitions) -> Codes {
+    let (partitions, adding) = (add.partitions.clone(), add.mode);
     let all = |code| {
         partitions
             .iter()
@@ -130,7 +131,9 @@ async fn ask(node: &Node, image: &Image, id: TransactionalId, add: Add) -> Codes
             .collect()
     };
     // Without the topic there has never been a producer.
-    let Some((_, place)) = coordinator::place_of(image, Kind::Transactions, id.as_str()) else {
+    let Some((_, place)) =
+        coordinator::coordinator_partition(image, CoordinatorType::Transactions, id.as_str())
+    else {
         return all(ErrorCode::COORDINATOR_NOT_AVAILABLE);
     };
     if place.leader == Some(node.id) {
@@ -156,16 +159,16 @@ async fn ask(node: &Node, image: &Image, id: TransactionalId, add: Add) -> Codes
     {
         Ok(codes) => codes,
         // The producer has added it, and is taken at its word (T-21).
-        Err(NoAnswer::Unserved) if adding == Adding::VerifiesOnly => all(ErrorCode::NONE),
+        Err(NoAnswer::Unserved) if adding == AddMode::VerifyOnly => all(ErrorCode::NONE),
         Err(NoAnswer::Unserved | NoAnswer::Unreachable) => all(errors::UNREACHABLE),
     }
 }
 
 /// Asks the coordinator on this broker. A code for each partition, in their order.
-pub async fn add_here(node: &Node, image: &Image, id: TransactionalId, add: Add) -> Vec<ErrorCode> {
+pub async fn add_here(node: &Node, image: &Image, id: TransactionalId, add: AddPartitions) -> Vec<ErrorCode> {
     let partitions = add.partitions.clone();
     match ask_here(node, image, id, |id| Request::Add(id, add)).await {
-        Ok(Answer::Absent(mut absent)) => {
+        Ok(TxnResponse::MissingPartitions(mut absent)) => {
             absent.sort_unstable();
             let code = |partition| match absent.binary_search(partition) {
                 Ok(_) => ErrorCode::TRANSACTION_ABORTABLE,
@@ -187,11 +190,12 @@ pub async fn ask_here(
     image: &Image,
     id: TransactionalId,
     request: impl FnOnce(TransactionalId) -> Request,
-) -> Result<Answer, ErrorCode> {
+) -> Result<TxnResponse, ErrorCode> {
     if id.is_empty() {
         return Err(ErrorCode::INVALID_REQUEST);
     }
-    let place = coordinator::coordinated_by(image, node.id, Kind::Transactions, id.as_str());
+    let place =
+        coordinator::local_coordinator_partition(image, node.id, CoordinatorType::Transactions, id.as_str());
     match node
         .coordinators
         .ask(place, coordinator::Request::Transaction(request(id)))

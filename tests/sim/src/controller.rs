@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::follow::{Lineage, Piece, Place};
+use broker_core::follow::{ChunkPosition, Lineage, SnapshotChunk};
 use controller_core::command::{Command, Reply};
 use controller_core::driver::Driver;
 use controller_core::driver::event::{CommandId, Effect, Event, LogPosition, Publication, TICK_INTERVAL_MS};
@@ -398,13 +398,17 @@ fn say_snapshot(key: StreamKey, image: &Image, out: &mut Vec<Output>) {
     }
     let last = pieces.len() - 1;
     for (at, records) in pieces.into_iter().enumerate() {
-        let place = if at == last { Place::Last } else { Place::Inner };
+        let place = if at == last {
+            ChunkPosition::Last
+        } else {
+            ChunkPosition::Intermediate
+        };
         out.push(Output::Say(
             key,
-            Word::Snapshot(Box::new(Piece {
+            Word::Snapshot(Box::new(SnapshotChunk {
                 header,
                 records,
-                place,
+                position: place,
             })),
         ));
     }

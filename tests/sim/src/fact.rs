@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use broker_core::transaction::Decision;
+use broker_core::transaction::TxnResult;
 use controller_core::command::UncleanElection;
 use controller_core::liveness::ExpiredSession;
 use ids::{
@@ -364,7 +364,7 @@ pub enum Fact {
         /// Which.
         name: TransactionName,
         /// How.
-        decision: Decision,
+        decision: TxnResult,
     },
     /// A reader of what is committed got a record.
     RecordRead {

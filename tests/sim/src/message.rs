@@ -5,14 +5,16 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::coordinator::Unanswered;
-use broker_core::fetch::Isolation;
-use broker_core::fetcher::Fetch;
-use broker_core::follow::{Lineage, Piece};
-use broker_core::group::{Join, MemberId, Reply, Request, Stability};
-use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart};
-use broker_core::shard::Unwritten;
-use broker_core::transaction::{self, Add, Marker, Producer, TopicPartition, TransactionalId, Version};
+use broker_core::coordinator::CoordinatorUnavailable;
+use broker_core::fetch::IsolationLevel;
+use broker_core::fetcher::PartitionFetch;
+use broker_core::follow::{Lineage, SnapshotChunk};
+use broker_core::group::{JoinGroup, MemberId, OffsetStability, Reply, Request};
+use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
+use broker_core::shard::WriteError;
+use broker_core::transaction::{
+    self, AddPartitions, ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnMarker,
+};
 use bytes::Bytes;
 use controller_core::command::{self, Command, Heartbeat, HeartbeatReply, RegisterBroker};
 use controller_core::refusal::Refusal;
@@ -100,7 +102,7 @@ pub enum Word {
     /// Controller to broker: the first word of following.
     Hello(Lineage),
     /// Controller to broker.
-    Snapshot(Box<Piece>),
+    Snapshot(Box<SnapshotChunk>),
     /// Controller to broker.
     Batch(std::sync::Arc<MetadataBatch>),
     /// Controller to broker.
@@ -148,7 +150,7 @@ pub enum ClientAsk {
         /// The leader epoch that the client believes in.
         leader_epoch: Option<LeaderEpoch>,
         /// How far.
-        isolation: Isolation,
+        isolation: IsolationLevel,
     },
     /// Where do the partitions of the plain topics live?
     Locate,
@@ -172,9 +174,9 @@ pub struct Writer {
     /// Its transactional id.
     pub id: TransactionalId,
     /// Its id and epoch.
-    pub producer: Producer,
+    pub producer: ProducerIdAndEpoch,
     /// Which requests it speaks.
-    pub version: Version,
+    pub version: TransactionVersion,
 }
 
 /// An offset that is committed in a transaction.
@@ -194,7 +196,7 @@ pub struct Stage {
 #[derive(Clone, Debug)]
 pub enum GroupAsk {
     /// To join; the broker adds a text that no other newcomer gets.
-    Join(Box<Join>),
+    Join(Box<JoinGroup>),
     /// Something else, as the coordinator takes it.
     Member(Request),
     /// To remember offsets.
@@ -207,7 +209,7 @@ pub enum GroupAsk {
         offsets: Vec<(PartitionId, i64, String)>,
     },
     /// What was committed.
-    Fetch(Vec<PartitionId>, Stability),
+    Fetch(Vec<PartitionId>, OffsetStability),
 }
 
 /// A broker's answer to a client.
@@ -224,7 +226,7 @@ pub enum ClientAnswer {
     /// Who coordinates a group, if anybody.
     Coordinator(Option<BrokerId>),
     /// Of a group's coordinator, except for offsets; or why a coordinator gives no answer.
-    Group(Result<Reply, Unanswered>),
+    Group(Result<Reply, CoordinatorUnavailable>),
     /// Of a transaction's coordinator.
     Transaction(transaction::Reply),
     /// Committed offsets, of partitions that there are.
@@ -286,16 +288,16 @@ pub enum Ask {
         /// Which incarnation.
         epoch: Option<BrokerEpoch>,
         /// What.
-        fetches: Vec<(PartitionId, Fetch)>,
+        fetches: Vec<(PartitionId, PartitionFetch)>,
     },
     /// A follower wants to know where the leader's log ends.
     LogEnd(PartitionId, LeaderEpoch),
     /// A follower wants to know where the leader's log starts.
     LogStart(PartitionId, LeaderEpoch),
     /// A leader wants a partition in a transaction.
-    Verify(TransactionalId, Add),
+    Verify(TransactionalId, AddPartitions),
     /// A coordinator wants a marker written.
-    Mark(Marker, TopicPartition),
+    Mark(TxnMarker, TopicPartition),
     /// A witness wants any answer.
     AnybodyThere,
 }
@@ -314,7 +316,7 @@ pub enum Told {
     /// Of a transaction's coordinator, if it is here and serves.
     Verified(Option<transaction::Reply>),
     /// Of a leader, for a marker.
-    Marked(Result<(), Unwritten>),
+    Marked(Result<(), WriteError>),
     /// To a witness: whether the port is open.
     There(bool),
 }
@@ -332,7 +334,7 @@ pub enum FollowerAnswer {
         log_start: LogStart,
     },
     /// The histories part.
-    Diverging(EpochEnd),
+    Diverging(EpochEndOffset),
     /// An error.
-    Failed(broker_core::fetcher::Failure),
+    Failed(broker_core::fetcher::PartitionError),
 }

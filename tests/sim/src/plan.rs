@@ -5,7 +5,7 @@ mod trouble;
 
 use std::time::Duration;
 
-use broker_core::transaction::Version;
+use broker_core::transaction::TransactionVersion;
 use controller_core::feed;
 use partition_log::{CleanerLimits, OffsetMapSize};
 
@@ -628,7 +628,11 @@ fn transactions(seed: u64, limits: &Limits) -> Option<Transactions> {
     let manners = |id: u32| Manners {
         // It may share its id with the one before it.
         id: id - u32::from(0 < id && chance.per_mille(300)),
-        version: *chance.pick(&[Version::Zero, Version::Two, Version::Two]),
+        version: *chance.pick(&[
+            TransactionVersion::Zero,
+            TransactionVersion::Two,
+            TransactionVersion::Two,
+        ]),
         pause: Duration::from_millis(*chance.pick(&[30, 100, 400])),
         careless_per_mille: *chance.pick(&[30, 100, 200]),
     };

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{OFFSETS, Settings, TRANSACTIONS};
-use broker_core::lifecycle::Timing;
+use broker_core::coordinator::{GROUP_METADATA_TOPIC, Settings, TRANSACTION_STATE_TOPIC};
+use broker_core::lifecycle::LifecycleConfig;
 use broker_core::{group, transaction};
 use controller_core::command::{CreateTopics, NewTopic};
 use controller_core::settings;
@@ -59,7 +59,7 @@ pub fn log_config(config: &Config, image: &Image, topic: &str) -> LogConfig {
 /// Whether a topic is one of those that plain producers and consumers use, and that may be deleted.
 #[must_use]
 pub fn is_plain(topic: &str) -> bool {
-    ![OFFSETS, TRANSACTIONS, LEDGER].contains(&topic)
+    ![GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, LEDGER].contains(&topic)
 }
 
 /// Whether a topic is compacted in a run that compacts: the first one is, and those that are not plain.
@@ -100,7 +100,7 @@ const COORDINATORS: Settings = Settings {
         abort_interval: Duration::from_millis(300),
         id_expiration_ms: 2_500,
         expiry_interval: Duration::from_secs(1),
-        hold_max: Duration::from_millis(100),
+        defer_timeout: Duration::from_millis(100),
     },
 };
 
@@ -153,7 +153,7 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures) -> Config 
         controllers: controllers.collect(),
         lag_max: plan.lag_max,
         is_witness: plan.witnesses,
-        timing: Timing {
+        timing: LifecycleConfig {
             heartbeat_interval: plan.heartbeat_interval,
             session_timeout: plan.session_timeout,
             registration_timeout: Duration::from_secs(60),
@@ -186,11 +186,14 @@ pub fn topics(plan: &Plan) -> Vec<(String, usize)> {
         .iter()
         .enumerate()
         .map(|(place, count)| (format!("topic-{place}"), *count));
-    let groups = plan.groups.iter().map(|groups| (OFFSETS, groups.partitions));
+    let groups = plan
+        .groups
+        .iter()
+        .map(|groups| (GROUP_METADATA_TOPIC, groups.partitions));
     let transactions = plan
         .transactions
         .iter()
-        .flat_map(|all| [(TRANSACTIONS, all.partitions), (LEDGER, 3)]);
+        .flat_map(|all| [(TRANSACTION_STATE_TOPIC, all.partitions), (LEDGER, 3)]);
     plain
         .chain(
             groups

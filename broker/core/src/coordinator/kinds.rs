@@ -2,10 +2,10 @@
 
 use ids::ProducerId;
 
-use super::place::Kind;
-use crate::group::{self, Staging, Transactional};
+use super::place::CoordinatorType;
+use crate::group::{self, TxnCommit, TxnWrite};
 use crate::shard::{ReplyId, WriteId};
-use crate::transaction::{self, Decision, Marker, Marking, Notice};
+use crate::transaction::{self, MarkerRequest, TxnMarker, TxnNotice, TxnResult};
 
 /// What the shell configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +18,7 @@ pub struct Settings {
 
 /// What one partition of an internal topic adds up to.
 #[derive(Clone, Debug)]
+#[doc(alias = "CoordinatorShard")]
 pub enum Shard {
     /// Of `__consumer_offsets`.
     Groups(Box<group::Shard>),
@@ -28,10 +29,10 @@ pub enum Shard {
 impl Shard {
     /// One that has read nothing yet.
     #[must_use]
-    pub fn new(kind: Kind, settings: Settings) -> Self {
+    pub fn new(kind: CoordinatorType, settings: Settings) -> Self {
         match kind {
-            Kind::Groups => Self::Groups(Box::new(group::Shard::new(settings.groups))),
-            Kind::Transactions => {
+            CoordinatorType::Groups => Self::Groups(Box::new(group::Shard::new(settings.groups))),
+            CoordinatorType::Transactions => {
                 Self::Transactions(Box::new(transaction::Shard::new(settings.transactions)))
             }
         }
@@ -42,7 +43,7 @@ impl Shard {
         match (self, record, producer) {
             (Self::Groups(shard), Record::Group(record), None) => shard.replay(record),
             (Self::Groups(shard), Record::Group(record), Some(producer)) => {
-                shard.replay_staged(producer, record)
+                shard.replay_txn_offset(producer, record)
             }
             (Self::Transactions(shard), Record::Transaction(record), _) => shard.replay(record),
             _ => {}
@@ -50,9 +51,9 @@ impl Shard {
     }
 
     /// Takes in a marker from the log.
-    pub fn replay_marker(&mut self, producer: ProducerId, decision: Decision) {
+    pub fn replay_marker(&mut self, producer: ProducerId, txn_result: TxnResult) {
         if let Self::Groups(shard) = self {
-            shard.replay_marker(producer, decision);
+            shard.replay_marker(producer, txn_result);
         }
     }
 
@@ -95,28 +96,28 @@ pub enum Record {
 
 /// What one write appends.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Entry {
+pub enum WriteEntry {
     /// Records, which may share their batch with those of other writes.
     Records(Vec<Record>),
     /// Records of a producer's transaction, in a batch of their own.
-    Staged(Staging, Vec<Record>),
+    TxnOffsets(TxnCommit, Vec<Record>),
     /// The end of one.
-    Marker(Marker),
+    Marker(TxnMarker),
 }
 
 /// What must be done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Append this, in the order of the writes, and say what became of it.
-    Append(WriteId, Entry),
+    Append(WriteId, WriteEntry),
     /// Answer.
     Reply(ReplyId, Reply),
     /// Write markers, and say of each partition once what became of it.
-    Mark(Marking),
+    WriteMarkers(MarkerRequest),
     /// Tell the operator of a group.
-    Expired(group::Expired),
+    Expired(group::ExpiredOffsets),
     /// Tell the operator of transactions.
-    Notice(Notice),
+    Notice(TxnNotice),
 }
 
 impl From<group::Effect> for Effect {
@@ -129,9 +130,9 @@ impl From<group::Effect> for Effect {
             } => {
                 let records = records.into_iter().map(Record::Group).collect();
                 let entry = match transactional {
-                    None => Entry::Records(records),
-                    Some(Transactional::Offsets(staging)) => Entry::Staged(staging, records),
-                    Some(Transactional::Marker(marker)) => Entry::Marker(marker),
+                    None => WriteEntry::Records(records),
+                    Some(TxnWrite::Offsets(txn_commit)) => WriteEntry::TxnOffsets(txn_commit, records),
+                    Some(TxnWrite::Marker(marker)) => WriteEntry::Marker(marker),
                 };
                 Self::Append(write, entry)
             }
@@ -146,10 +147,10 @@ impl From<transaction::Effect> for Effect {
         match effect {
             transaction::Effect::Append { write, records } => {
                 let records = records.into_iter().map(Record::Transaction);
-                Self::Append(write, Entry::Records(records.collect()))
+                Self::Append(write, WriteEntry::Records(records.collect()))
             }
             transaction::Effect::Reply { to, reply } => Self::Reply(to, Reply::Transaction(reply)),
-            transaction::Effect::Mark(marking) => Self::Mark(marking),
+            transaction::Effect::WriteMarkers(marker_request) => Self::WriteMarkers(marker_request),
             transaction::Effect::Notice(notice) => Self::Notice(notice),
         }
     }

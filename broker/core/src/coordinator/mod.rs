@@ -1,4 +1,4 @@
-//! What coordinators of every kind are to a shell: a [`Post`] for each partition of their internal topics that this broker leads,
+//! What coordinators of every kind are to a shell: a [`CoordinatorContext`] for each partition of their internal topics that this broker leads,
 //! which is loaded, asked, and told what became of its writes.
 //!
 //! Decisions are [`crate::group`]'s and [`crate::transaction`]'s. Must not: make one, or read a log.
@@ -9,8 +9,12 @@ mod post;
 #[cfg(test)]
 mod tests;
 
-pub use kinds::{Effect, Entry, Record, Reply, Request, Settings, Shard};
-pub use place::{Kind, OFFSETS, TRANSACTIONS, coordinated_by, partition_of, place_of};
+pub use kinds::{Effect, Record, Reply, Request, Settings, Shard, WriteEntry};
+pub use place::{
+    CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, coordinator_partition,
+    local_coordinator_partition, partition_for,
+};
 pub use post::{
-    Committed, Post, PostChange, Posts, Unanswered, committed, leads, load_end, outcome_of, pause, unappended,
+    CommitStatus, CoordinatorChange, CoordinatorContext, CoordinatorContexts, CoordinatorUnavailable,
+    commit_status, detect_pause, is_leader_in_epoch, load_end_offset, write_error_for, write_outcome_for,
 };

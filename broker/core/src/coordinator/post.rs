@@ -17,95 +17,103 @@ use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, ProducerId, TopicI
 use metadata::image::Image;
 
 use super::kinds::{Effect, Request, Shard};
-use super::place::Kind;
+use super::place::CoordinatorType;
 use crate::mutants::{self, Mutant};
-use crate::offsets::LogFacts;
+use crate::offsets::LogOffsets;
 use crate::produce::{ProduceRefusal, WaitOutcome};
-use crate::replica::{Serving, View};
-use crate::shard::{Outcome, ReplyId, Stamp, Unwritten, WriteId};
-use crate::transaction::{Marked, Version};
+use crate::replica::{ReplicaView, ServingState};
+use crate::shard::{Now, ReplyId, WriteError, WriteId, WriteOutcome};
+use crate::transaction::{MarkerResult, TransactionVersion};
 use crate::{group, transaction};
 
 /// A pause of a coordinator's shell that is no accident of scheduling.
-const PAUSE: Duration = Duration::from_millis(500);
+const MIN_PAUSE: Duration = Duration::from_millis(500);
 
 /// Why a coordinator gives no answer (G-1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unanswered {
+pub enum CoordinatorUnavailable {
     /// Another broker coordinates this.
-    Elsewhere,
+    NotCoordinator,
     /// The log is being read.
-    Loading,
+    LoadInProgress,
     /// The log cannot be read.
-    Broken,
+    LoadFailed,
 }
 
 /// One partition of an internal topic that this broker leads.
 #[derive(Clone, Debug)]
-pub struct Post {
-    under: LeaderEpoch,
-    stage: Stage,
+pub struct CoordinatorContext {
+    leader_epoch: LeaderEpoch,
+    state: ContextState,
 }
 
 #[derive(Clone, Debug)]
-enum Stage {
+enum ContextState {
     Loading {
         /// What there was when it began.
         image: Arc<Image>,
         /// Topics that have gone since.
-        gone: BTreeSet<TopicId>,
+        deleted_topics: BTreeSet<TopicId>,
     },
-    Broken,
-    Serving(Shard),
+    Failed,
+    Active(Shard),
 }
 
-impl Post {
+impl CoordinatorContext {
     /// A post whose log is about to be read; these topics there are.
     #[must_use]
-    pub fn new(under: LeaderEpoch, image: Arc<Image>) -> Self {
-        let gone = BTreeSet::new();
+    pub fn new(leader_epoch: LeaderEpoch, image: Arc<Image>) -> Self {
+        let deleted = BTreeSet::new();
         Self {
-            under,
-            stage: Stage::Loading { image, gone },
+            leader_epoch,
+            state: ContextState::Loading {
+                image,
+                deleted_topics: deleted,
+            },
         }
     }
 
     /// Under which leadership.
     #[must_use]
-    pub fn under(&self) -> LeaderEpoch {
-        self.under
+    pub fn leader_epoch(&self) -> LeaderEpoch {
+        self.leader_epoch
     }
 
     /// Its log is read and committed, or cannot be read. First of all, what was committed for topics that are no more is
     /// forgotten, and transactions that were decided are finished.
     #[must_use]
-    pub fn loaded(&mut self, shard: Option<Shard>, at: Stamp) -> Vec<Effect> {
-        let Stage::Loading { image, gone } = &self.stage else {
+    pub fn on_loaded(&mut self, shard: Option<Shard>, at: Now) -> Vec<Effect> {
+        let ContextState::Loading {
+            image,
+            deleted_topics: deleted,
+        } = &self.state
+        else {
             return Vec::new();
         };
         let Some(mut shard) = shard else {
-            self.stage = Stage::Broken;
+            self.state = ContextState::Failed;
             return Vec::new();
         };
         let effects = match &mut shard {
             Shard::Groups(shard) => {
-                shard.identify_topics(image);
-                shard.begin(at);
-                let is_gone = |topic: &TopicId| gone.contains(topic) || !image.topics.contains_key(topic);
-                let gone = shard.topics().into_iter().filter(is_gone).collect();
-                of(shard.step(group::Event::TopicsDeleted(gone), at))
+                shard.resolve_topic_ids(image);
+                shard.on_loaded(at);
+                let is_deleted =
+                    |topic: &TopicId| deleted.contains(topic) || !image.topics.contains_key(topic);
+                let deleted = shard.topics().into_iter().filter(is_deleted).collect();
+                convert_effects(shard.step(group::Event::TopicsDeleted(deleted), at))
             }
             Shard::Transactions(shard) => {
-                shard.supply(Version::finalized(image), None, || None);
-                of(shard.begin(self.under, at))
+                shard.provide_producer_id(TransactionVersion::finalized(image), None, || None);
+                convert_effects(shard.on_loaded(self.leader_epoch, at))
             }
         };
-        self.stage = Stage::Serving(shard);
+        self.state = ContextState::Active(shard);
         effects
     }
 
-    /// Before it is asked, and before a tick: see [`transaction::Shard::supply`].
-    pub fn supply(
+    /// Before it is asked, and before a tick: see [`transaction::Shard::provide_producer_id`].
+    pub fn provide_producer_id(
         &mut self,
         image: &Image,
         request: Option<&Request>,
@@ -116,7 +124,7 @@ impl Post {
             Request::Group(_) => None,
         });
         if let Some(Shard::Transactions(shard)) = self.shard() {
-            shard.supply(Version::finalized(image), request, new_id);
+            shard.provide_producer_id(TransactionVersion::finalized(image), request, new_id);
         }
     }
 
@@ -124,27 +132,34 @@ impl Post {
     ///
     /// # Errors
     /// When it does not serve, or not that.
-    pub fn asked(&mut self, to: ReplyId, request: Request, at: Stamp) -> Result<Vec<Effect>, Unanswered> {
-        match (&mut self.stage, request) {
-            (Stage::Serving(Shard::Groups(shard)), Request::Group(request)) => {
-                Ok(of(shard.step(group::Event::Asked(to, request), at)))
-            }
-            (Stage::Serving(Shard::Transactions(shard)), Request::Transaction(request)) => {
-                Ok(of(shard.step(transaction::Event::Asked(to, request), at)))
-            }
-            (Stage::Serving(_), _) => Err(Unanswered::Elsewhere),
-            (Stage::Loading { .. }, _) => Err(Unanswered::Loading),
-            (Stage::Broken, _) => Err(Unanswered::Broken),
+    pub fn handle_request(
+        &mut self,
+        to: ReplyId,
+        request: Request,
+        at: Now,
+    ) -> Result<Vec<Effect>, CoordinatorUnavailable> {
+        match (&mut self.state, request) {
+            (ContextState::Active(Shard::Groups(shard)), Request::Group(request)) => Ok(convert_effects(
+                shard.step(group::Event::Request(to, request), at),
+            )),
+            (ContextState::Active(Shard::Transactions(shard)), Request::Transaction(request)) => Ok(
+                convert_effects(shard.step(transaction::Event::Request(to, request), at)),
+            ),
+            (ContextState::Active(_), _) => Err(CoordinatorUnavailable::NotCoordinator),
+            (ContextState::Loading { .. }, _) => Err(CoordinatorUnavailable::LoadInProgress),
+            (ContextState::Failed, _) => Err(CoordinatorUnavailable::LoadFailed),
         }
     }
 
     /// What became of a write of this leadership.
     #[must_use]
-    pub fn written(&mut self, write: WriteId, outcome: Outcome, at: Stamp) -> Vec<Effect> {
+    pub fn on_write_completed(&mut self, write: WriteId, outcome: WriteOutcome, at: Now) -> Vec<Effect> {
         match self.shard() {
-            Some(Shard::Groups(shard)) => of(shard.step(group::Event::Written(write, outcome), at)),
+            Some(Shard::Groups(shard)) => {
+                convert_effects(shard.step(group::Event::WriteCompleted(write, outcome), at))
+            }
             Some(Shard::Transactions(shard)) => {
-                of(shard.step(transaction::Event::Written(write, outcome), at))
+                convert_effects(shard.step(transaction::Event::WriteCompleted(write, outcome), at))
             }
             None => Vec::new(),
         }
@@ -152,33 +167,38 @@ impl Post {
 
     /// What became of markers that this leadership asked for.
     #[must_use]
-    pub fn marked(&mut self, marked: Marked, at: Stamp) -> Vec<Effect> {
+    pub fn on_markers_written(&mut self, marker_result: MarkerResult, at: Now) -> Vec<Effect> {
         match self.shard() {
-            Some(Shard::Transactions(shard)) => of(shard.step(transaction::Event::Marked(marked), at)),
+            Some(Shard::Transactions(shard)) => {
+                convert_effects(shard.step(transaction::Event::MarkersWritten(marker_result), at))
+            }
             _ => Vec::new(),
         }
     }
 
     /// These topics are no more.
     #[must_use]
-    pub fn topics_deleted(&mut self, gone: &BTreeSet<TopicId>, at: Stamp) -> Vec<Effect> {
-        match &mut self.stage {
-            Stage::Serving(Shard::Groups(shard)) => {
-                return of(shard.step(group::Event::TopicsDeleted(gone.clone()), at));
+    pub fn on_topics_deleted(&mut self, deleted: &BTreeSet<TopicId>, at: Now) -> Vec<Effect> {
+        match &mut self.state {
+            ContextState::Active(Shard::Groups(shard)) => {
+                return convert_effects(shard.step(group::Event::TopicsDeleted(deleted.clone()), at));
             }
-            Stage::Loading { gone: held, .. } => held.extend(gone),
-            Stage::Serving(Shard::Transactions(_)) | Stage::Broken => {}
+            ContextState::Loading {
+                deleted_topics: current,
+                ..
+            } => current.extend(deleted),
+            ContextState::Active(Shard::Transactions(_)) | ContextState::Failed => {}
         }
         Vec::new()
     }
 
     /// Time has passed, and nothing that came before waits.
     #[must_use]
-    pub fn tick(&mut self, at: Stamp) -> Vec<Effect> {
+    pub fn tick(&mut self, at: Now) -> Vec<Effect> {
         let is_due = self.is_due(at.now);
         match self.shard().filter(|_| is_due) {
-            Some(Shard::Groups(shard)) => of(shard.step(group::Event::Tick, at)),
-            Some(Shard::Transactions(shard)) => of(shard.step(transaction::Event::Tick, at)),
+            Some(Shard::Groups(shard)) => convert_effects(shard.step(group::Event::Tick, at)),
+            Some(Shard::Transactions(shard)) => convert_effects(shard.step(transaction::Event::Tick, at)),
             None => Vec::new(),
         }
     }
@@ -186,10 +206,10 @@ impl Post {
     /// When [`Self::tick`] is due.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
-        match &self.stage {
-            Stage::Serving(Shard::Groups(shard)) => shard.next_tick(),
-            Stage::Serving(Shard::Transactions(shard)) => shard.next_tick(),
-            Stage::Loading { .. } | Stage::Broken => None,
+        match &self.state {
+            ContextState::Active(Shard::Groups(shard)) => shard.next_tick(),
+            ContextState::Active(Shard::Transactions(shard)) => shard.next_tick(),
+            ContextState::Loading { .. } | ContextState::Failed => None,
         }
     }
 
@@ -200,114 +220,119 @@ impl Post {
     }
 
     /// The shell did not run for so long: that time was no member's silence.
-    pub fn excuse(&mut self, pause: Duration) {
+    pub fn postpone_timers(&mut self, pause: Duration) {
         if let Some(Shard::Groups(shard)) = self.shard() {
-            shard.excuse(pause);
+            shard.postpone_timers(pause);
         }
     }
 
     fn shard(&mut self) -> Option<&mut Shard> {
-        match &mut self.stage {
-            Stage::Serving(shard) => Some(shard),
-            Stage::Loading { .. } | Stage::Broken => None,
+        match &mut self.state {
+            ContextState::Active(shard) => Some(shard),
+            ContextState::Loading { .. } | ContextState::Failed => None,
         }
     }
 }
 
-fn of(effects: Vec<impl Into<Effect>>) -> Vec<Effect> {
+fn convert_effects(effects: Vec<impl Into<Effect>>) -> Vec<Effect> {
     effects.into_iter().map(Into::into).collect()
 }
 
 /// How late a shell is that should have gone on at `expected`, if that is a pause to be excused.
 #[must_use]
-pub fn pause(expected: Moment, now: Moment) -> Option<Duration> {
-    Some(now.since(expected)).filter(|late| PAUSE <= *late)
+pub fn detect_pause(expected: Moment, now: Moment) -> Option<Duration> {
+    Some(now.since(expected)).filter(|late| MIN_PAUSE <= *late)
 }
 
 /// Whether this replica leads under this epoch, and not merely the image says so.
 #[must_use]
-pub fn leads(view: &View, under: LeaderEpoch) -> bool {
-    view.leader_epoch == under && matches!(view.serving, Serving::Leader { .. })
+pub fn is_leader_in_epoch(view: &ReplicaView, leader_epoch: LeaderEpoch) -> bool {
+    view.leader_epoch == leader_epoch && matches!(view.serving, ServingState::Leader { .. })
 }
 
 /// Whether a part of a log is committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Committed {
+pub enum CommitStatus {
     /// It is.
-    Yes,
+    Committed,
     /// Replicas lack it.
-    NotYet,
+    Pending,
     /// The leadership is over: only the next one will know.
-    Never,
+    LeadershipLost,
 }
 
 /// Whether everything below `end` is committed, which a leadership may say of its own log only. To be asked again
 /// whenever the watermark or the role moves.
 #[must_use]
-pub fn committed(view: &View, under: LeaderEpoch, watermark: Offset, end: Offset) -> Committed {
-    if !leads(view, under) {
-        return Committed::Never;
+pub fn commit_status(
+    view: &ReplicaView,
+    leader_epoch: LeaderEpoch,
+    high_watermark: Offset,
+    end: Offset,
+) -> CommitStatus {
+    if !is_leader_in_epoch(view, leader_epoch) {
+        return CommitStatus::LeadershipLost;
     }
-    if end <= watermark {
-        Committed::Yes
+    if end <= high_watermark {
+        CommitStatus::Committed
     } else {
-        Committed::NotYet
+        CommitStatus::Pending
     }
 }
 
 /// Up to where the log of a post is read: to its end. Nothing comes behind it meanwhile, for only the leader appends, and
 /// whoever would ask it to is what is being loaded.
 #[must_use]
-pub fn load_end(log: LogFacts) -> Offset {
+pub fn load_end_offset(log: LogOffsets) -> Offset {
     if mutants::is_selected(Mutant::OffsetsLoadedToWatermark) {
-        return log.watermark.0;
+        return log.high_watermark.0;
     }
     log.end.0
 }
 
 /// What the end of its wait means to a write that is in the log: it counts as soon as it is committed, whoever still waits.
 #[must_use]
-pub fn outcome_of(wait: WaitOutcome) -> Outcome {
+pub fn write_outcome_for(wait: WaitOutcome) -> WriteOutcome {
     match wait {
-        WaitOutcome::Replicated => Outcome::Committed,
-        _ => Outcome::Overdue,
+        WaitOutcome::Replicated => WriteOutcome::Committed,
+        _ => WriteOutcome::TimedOut,
     }
 }
 
 /// Why nothing was appended (G-2).
 #[must_use]
-pub fn unappended(why: ProduceRefusal) -> Unwritten {
-    match why {
-        ProduceRefusal::NotEnoughReplicas { .. } => Unwritten::Unavailable,
-        ProduceRefusal::NotLeader { .. } | ProduceRefusal::LogOffline => Unwritten::Elsewhere,
+pub fn write_error_for(reason: ProduceRefusal) -> WriteError {
+    match reason {
+        ProduceRefusal::NotEnoughReplicas { .. } => WriteError::NotEnoughReplicas,
+        ProduceRefusal::NotLeader { .. } | ProduceRefusal::LogOffline => WriteError::NotLeader,
     }
 }
 
 /// A post that this broker takes up, or gives up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PostChange {
+pub enum CoordinatorChange {
     /// It does not lead the partition any longer, or under another epoch.
-    Leave(PartitionId),
+    Resign(PartitionId),
     /// It leads from now on.
-    Lead(Kind, PartitionId, LeaderEpoch),
+    Elect(CoordinatorType, PartitionId, LeaderEpoch),
 }
 
 /// The posts that this broker has taken up.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Posts(BTreeMap<PartitionId, (Kind, LeaderEpoch)>);
+pub struct CoordinatorContexts(BTreeMap<PartitionId, (CoordinatorType, LeaderEpoch)>);
 
-impl Posts {
+impl CoordinatorContexts {
     /// What the image changes, in order. `leads` says whether the storage has taken up a leadership: one that is behind
     /// will be there with one of the next images.
     #[must_use]
-    pub fn follow(
+    pub fn apply_image(
         &mut self,
         image: &Image,
         me: BrokerId,
-        mut leads: impl FnMut(PartitionId, LeaderEpoch) -> bool,
-    ) -> Vec<PostChange> {
+        mut is_leader: impl FnMut(PartitionId, LeaderEpoch) -> bool,
+    ) -> Vec<CoordinatorChange> {
         let mut now = BTreeMap::new();
-        for (kind, topic) in Kind::ALL
+        for (kind, topic) in CoordinatorType::ALL
             .into_iter()
             .filter_map(|kind| Some((kind, image.topic_by_name(kind.topic())?)))
         {
@@ -322,17 +347,17 @@ impl Posts {
             }
         }
         let mut changes = Vec::new();
-        self.0.retain(|id, held| {
-            let stays = now.get(id) == Some(held);
-            if !stays {
-                changes.push(PostChange::Leave(*id));
+        self.0.retain(|id, current| {
+            let is_unchanged = now.get(id) == Some(current);
+            if !is_unchanged {
+                changes.push(CoordinatorChange::Resign(*id));
             }
-            stays
+            is_unchanged
         });
         for (id, (kind, epoch)) in now {
-            if !self.0.contains_key(&id) && leads(id, epoch) {
+            if !self.0.contains_key(&id) && is_leader(id, epoch) {
                 self.0.insert(id, (kind, epoch));
-                changes.push(PostChange::Lead(kind, id, epoch));
+                changes.push(CoordinatorChange::Elect(kind, id, epoch));
             }
         }
         changes

@@ -8,13 +8,14 @@ use metadata::image::{Image, Partition};
 use metadata::record::{PartitionCreated, Record as MetadataRecord};
 
 use super::{
-    Committed, Effect, Kind, OFFSETS, Post, PostChange, Posts, Reply, Request, Shard, Unanswered, committed,
-    load_end,
+    CommitStatus, CoordinatorChange, CoordinatorContext, CoordinatorContexts, CoordinatorType,
+    CoordinatorUnavailable, Effect, GROUP_METADATA_TOPIC, Reply, Request, Shard, commit_status,
+    load_end_offset,
 };
-use crate::group::tests::bench::{Bench, commit, fetch, settings};
-use crate::group::{self, Stability};
-use crate::replica::{Serving, View};
-use crate::shard::{ReplyId, Stamp};
+use crate::group::tests::bench::{Fixture, commit, fetch, settings};
+use crate::group::{self, OffsetStability};
+use crate::replica::{ReplicaView, ServingState};
+use crate::shard::{Now, ReplyId};
 use crate::testing::{TOPIC, cluster, log, partition_state, replay, with_orders};
 
 const PARTITION: PartitionId = PartitionId {
@@ -22,54 +23,61 @@ const PARTITION: PartitionId = PartitionId {
     index: PartitionIndex(0),
 };
 
-fn fetches(post: &mut Post) -> Result<Vec<Effect>, Unanswered> {
-    let request = Request::Group(group::Request::Fetch(fetch(0, Stability::Any)));
-    post.asked(ReplyId(1), request, Stamp::default())
+fn fetch_offsets(context: &mut CoordinatorContext) -> Result<Vec<Effect>, CoordinatorUnavailable> {
+    let request = Request::Group(group::Request::Fetch(fetch(0, OffsetStability::Any)));
+    context.handle_request(ReplyId(1), request, Now::default())
 }
 
 /// A shard in whose log an offset of this topic is.
 fn shard_with(topic: TopicId) -> Shard {
-    let mut bench = Bench::new(settings());
+    let mut fixture = Fixture::new(settings());
     let mut request = commit(0, 7);
     request.offsets[0].topic_id = Some(topic);
-    bench.ask(group::Request::Commit(request));
-    bench.written();
-    Shard::Groups(Box::new(bench.successor().shard))
+    fixture.send(group::Request::Commit(request));
+    fixture.commit_writes();
+    Shard::Groups(Box::new(fixture.fail_over().shard))
 }
 
 #[test]
 fn a_post_that_is_being_loaded_knows_of_no_group() {
-    let mut post = Post::new(LeaderEpoch(3), Arc::default());
-    assert_eq!(fetches(&mut post), Err(Unanswered::Loading));
+    let mut context = CoordinatorContext::new(LeaderEpoch(3), Arc::default());
+    assert_eq!(
+        fetch_offsets(&mut context),
+        Err(CoordinatorUnavailable::LoadInProgress)
+    );
 
     assert!(
-        post.loaded(
-            Some(Shard::Groups(Box::new(group::Shard::new(settings())))),
-            Stamp::default()
-        )
-        .is_empty()
+        context
+            .on_loaded(
+                Some(Shard::Groups(Box::new(group::Shard::new(settings())))),
+                Now::default()
+            )
+            .is_empty()
     );
     assert!(matches!(
-        fetches(&mut post).as_deref(),
+        fetch_offsets(&mut context).as_deref(),
         Ok([Effect::Reply(_, Reply::Group(group::Reply::Fetch(_)))])
     ));
 }
 
 #[test]
 fn a_post_whose_log_cannot_be_read_says_so() {
-    let mut post = Post::new(LeaderEpoch(3), Arc::default());
-    assert!(post.loaded(None, Stamp::default()).is_empty());
-    assert_eq!(fetches(&mut post), Err(Unanswered::Broken));
+    let mut context = CoordinatorContext::new(LeaderEpoch(3), Arc::default());
+    assert!(context.on_loaded(None, Now::default()).is_empty());
+    assert_eq!(
+        fetch_offsets(&mut context),
+        Err(CoordinatorUnavailable::LoadFailed)
+    );
 }
 
 #[test]
 fn offsets_of_topics_that_are_gone_by_then_are_forgotten() {
     let there = Arc::new(with_orders(cluster(1), &[&[1]]));
-    let load = |image: &Arc<Image>, gone: &[TopicId]| {
-        let mut post = Post::new(LeaderEpoch(3), Arc::clone(image));
-        let gone: BTreeSet<TopicId> = gone.iter().copied().collect();
-        assert!(post.topics_deleted(&gone, Stamp::default()).is_empty());
-        post.loaded(Some(shard_with(TOPIC)), Stamp::default()).len()
+    let load = |image: &Arc<Image>, deleted: &[TopicId]| {
+        let mut context = CoordinatorContext::new(LeaderEpoch(3), Arc::clone(image));
+        let deleted: BTreeSet<TopicId> = deleted.iter().copied().collect();
+        assert!(context.on_topics_deleted(&deleted, Now::default()).is_empty());
+        context.on_loaded(Some(shard_with(TOPIC)), Now::default()).len()
     };
     assert_eq!(load(&there, &[]), 0, "it is there");
     assert_eq!(load(&there, &[TOPIC]), 1, "it went while the log was read");
@@ -80,24 +88,25 @@ fn offsets_of_topics_that_are_gone_by_then_are_forgotten() {
 #[test]
 fn an_offset_that_knows_its_topic_by_name_alone_goes_with_it() {
     let load = |image: Image| {
-        let mut bench = Bench::new(settings());
+        let mut fixture = Fixture::new(settings());
         let mut request = commit(0, 7);
         request.offsets[0].topic = "orders".into();
-        bench.ask(group::Request::Commit(request));
-        bench.written();
-        let mut post = Post::new(LeaderEpoch(3), Arc::new(image));
-        let writes = post.loaded(
-            Some(Shard::Groups(Box::new(bench.successor().shard))),
-            Stamp::default(),
+        fixture.send(group::Request::Commit(request));
+        fixture.commit_writes();
+        let mut context = CoordinatorContext::new(LeaderEpoch(3), Arc::new(image));
+        let writes = context.on_loaded(
+            Some(Shard::Groups(Box::new(fixture.fail_over().shard))),
+            Now::default(),
         );
-        (post, writes.len())
+        (context, writes.len())
     };
     assert_eq!(load(cluster(1)).1, 1, "it had gone before");
 
-    let (mut post, writes) = load(with_orders(cluster(1), &[&[1]]));
+    let (mut context, writes) = load(with_orders(cluster(1), &[&[1]]));
     assert_eq!(writes, 0, "it is there");
     assert_eq!(
-        post.topics_deleted(&BTreeSet::from([TOPIC]), Stamp::default())
+        context
+            .on_topics_deleted(&BTreeSet::from([TOPIC]), Now::default())
             .len(),
         1
     );
@@ -105,23 +114,25 @@ fn an_offset_that_knows_its_topic_by_name_alone_goes_with_it() {
 
 #[test]
 fn a_leadership_speaks_for_its_own_log_alone() {
-    let view = |epoch, serving| View {
+    let view = |epoch, serving| ReplicaView {
         serving,
         leader: Some(BrokerId(1)),
         leader_epoch: LeaderEpoch(epoch),
     };
-    let leader = Serving::Leader {
+    let leader = ServingState::Leader {
         log: log(9, 5),
         epoch_start: log(9, 5).end,
     };
-    let ask = |view: &View, watermark| committed(view, LeaderEpoch(3), Offset(watermark), Offset(9));
-    assert_eq!(ask(&view(3, leader), 8), Committed::NotYet);
-    assert_eq!(ask(&view(3, leader), 9), Committed::Yes);
-    assert_eq!(ask(&view(4, leader), 9), Committed::Never);
-    let follower = Serving::Follower { log: log(9, 9) };
-    assert_eq!(ask(&view(3, follower), 9), Committed::Never);
+    let ask = |view: &ReplicaView, high_watermark| {
+        commit_status(view, LeaderEpoch(3), Offset(high_watermark), Offset(9))
+    };
+    assert_eq!(ask(&view(3, leader), 8), CommitStatus::Pending);
+    assert_eq!(ask(&view(3, leader), 9), CommitStatus::Committed);
+    assert_eq!(ask(&view(4, leader), 9), CommitStatus::LeadershipLost);
+    let follower = ServingState::Follower { log: log(9, 9) };
+    assert_eq!(ask(&view(3, follower), 9), CommitStatus::LeadershipLost);
     assert_eq!(
-        load_end(log(9, 5)),
+        load_end_offset(log(9, 5)),
         Offset(9),
         "not only what is known to be committed"
     );
@@ -133,7 +144,7 @@ fn posts_follow_the_leaderships_that_the_storage_has_taken_up() {
         let mut image = cluster(2);
         let topic = MetadataRecord::TopicCreated {
             topic: PARTITION.topic,
-            name: OFFSETS.to_owned(),
+            name: GROUP_METADATA_TOPIC.to_owned(),
         };
         let state = Partition {
             leader_epoch: LeaderEpoch(epoch),
@@ -144,10 +155,11 @@ fn posts_follow_the_leaderships_that_the_storage_has_taken_up() {
         replay(&mut image, [topic, created]);
         image
     };
-    let lead = |epoch| PostChange::Lead(Kind::Groups, PARTITION, LeaderEpoch(epoch));
-    let leave = PostChange::Leave(PARTITION);
-    let mut posts = Posts::default();
-    let mut follow = |image: &Image, is_ready: bool| posts.follow(image, BrokerId(1), |_, _| is_ready);
+    let lead = |epoch| CoordinatorChange::Elect(CoordinatorType::Groups, PARTITION, LeaderEpoch(epoch));
+    let leave = CoordinatorChange::Resign(PARTITION);
+    let mut contexts = CoordinatorContexts::default();
+    let mut follow =
+        |image: &Image, is_ready: bool| contexts.apply_image(image, BrokerId(1), |_, _| is_ready);
     assert!(follow(&led(1, 4), false).is_empty());
     assert_eq!(follow(&led(1, 4), true), [lead(4)]);
     assert!(follow(&led(1, 4), true).is_empty());

@@ -9,7 +9,7 @@ pub struct NegativeSize(pub i32);
 
 /// The sizes of one fetch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Sizes {
+pub struct FetchLimits {
     /// The request's own limit, in bytes; absent before Fetch had one.
     pub request_max: Option<u64>,
     /// `fetch.max.bytes`.
@@ -17,12 +17,12 @@ pub struct Sizes {
     /// What the quota of the reader leaves, in bytes.
     pub quota_max: u64,
     /// How much must be there before the answer goes out.
-    pub min: u64,
+    pub min_bytes: u64,
 }
 
 /// What one partition may give.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Allowance {
+pub enum PartitionLimit {
     /// Up to so many bytes, but at least one whole batch, however large: nothing has been found so far, and a reader
     /// must always get on (F-11).
     OneBatchOrUpTo(u64),
@@ -32,25 +32,25 @@ pub enum Allowance {
 
 /// What has been used of a request's bytes. Partitions ask in the order in which they are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Budget {
+pub struct FetchBudget {
     remaining: u64,
-    min: u64,
-    given: u64,
+    min_bytes: u64,
+    bytes_read: u64,
 }
 
 /// What was found over all partitions, besides bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum ReadOutcome {
     /// Nothing that the reader must know before more records come.
-    Plain,
+    Normal,
     /// Some partition has an error, a diverging epoch or a preferred replica.
-    News,
+    RespondImmediately,
 }
 
-impl Budget {
+impl FetchBudget {
     /// The whole budget of a request (F-10).
     #[must_use]
-    pub fn of(sizes: Sizes) -> Self {
+    pub fn new(sizes: FetchLimits) -> Self {
         let max = sizes
             .request_max
             .unwrap_or(u64::MAX)
@@ -58,8 +58,8 @@ impl Budget {
             .min(sizes.quota_max);
         Self {
             remaining: max,
-            min: sizes.min.min(max),
-            given: 0,
+            min_bytes: sizes.min_bytes.min(max),
+            bytes_read: 0,
         }
     }
 
@@ -67,41 +67,44 @@ impl Budget {
     ///
     /// # Errors
     /// [`NegativeSize`]: the partition is answered with an error of its own (F-10).
-    pub fn next_partition(&self, partition_max: i32) -> Result<Allowance, NegativeSize> {
+    pub fn next_partition(&self, partition_max: i32) -> Result<PartitionLimit, NegativeSize> {
         let limit = u64::try_from(partition_max).map_err(|_| NegativeSize(partition_max))?;
         let limit = limit.min(self.remaining);
-        Ok(if self.given == 0 {
-            Allowance::OneBatchOrUpTo(limit)
+        Ok(if self.bytes_read == 0 {
+            PartitionLimit::OneBatchOrUpTo(limit)
         } else {
-            Allowance::UpTo(limit)
+            PartitionLimit::UpTo(limit)
         })
     }
 
     /// A partition gave so many bytes. The first one may give more than is left.
-    pub fn took(&mut self, bytes: u64) {
+    pub fn consume(&mut self, bytes: u64) {
         assert!(
-            self.given == 0 || bytes <= self.remaining,
+            self.bytes_read == 0 || bytes <= self.remaining,
             "only the first partition with records may exceed the budget"
         );
         self.remaining = self.remaining.saturating_sub(bytes);
-        self.given += bytes;
+        self.bytes_read += bytes;
     }
 
     /// Bytes given so far.
     #[must_use]
-    pub fn given(&self) -> u64 {
-        self.given
+    pub fn bytes_read(&self) -> u64 {
+        self.bytes_read
     }
 
     /// How much must be there before a waiting fetch is answered.
     #[must_use]
-    pub fn min(&self) -> u64 {
-        self.min
+    pub fn min_bytes(&self) -> u64 {
+        self.min_bytes
     }
 
     /// Whether the answer goes out at once (F-12); else it waits until more comes, or `max_wait` is over.
     #[must_use]
-    pub fn answers_at_once(&self, max_wait: Duration, partitions: usize, outcome: Outcome) -> bool {
-        max_wait.is_zero() || partitions == 0 || self.min <= self.given || outcome == Outcome::News
+    pub fn should_respond_now(&self, max_wait: Duration, partitions: usize, outcome: ReadOutcome) -> bool {
+        max_wait.is_zero()
+            || partitions == 0
+            || self.min_bytes <= self.bytes_read
+            || outcome == ReadOutcome::RespondImmediately
     }
 }

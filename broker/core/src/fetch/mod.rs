@@ -10,23 +10,26 @@ mod wait;
 
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicId};
 
-pub use self::budget::{Allowance, Budget, NegativeSize, Outcome, Sizes};
-pub use self::list::{Asker, LeaderLog, OffsetNotAvailable};
-pub use self::nearby::Followers;
-pub use self::wait::{AtLeader, Awaited, Position, Reached, Throttled, Wake, Watched, is_due, woken_by};
+pub use self::budget::{FetchBudget, FetchLimits, NegativeSize, PartitionLimit, ReadOutcome};
+pub use self::list::{LeaderLog, ListOffsetsCaller, OffsetNotAvailable};
+pub use self::nearby::ReplicaSelector;
+pub use self::wait::{
+    AtLeader, DelayedFetchPartition, LogPosition, PartitionReadiness, PartitionSnapshot, Throttled,
+    WakeReason, can_complete, should_wake,
+};
 use crate::mutants::{self, Mutant};
-use crate::offsets::{EpochEnd, LogEnd, LogStart};
-use crate::replica::{Assignment, Registration, Serving, View};
+use crate::offsets::{EpochEndOffset, LogEnd, LogStart};
+use crate::replica::{ReplicaAssignment, ReplicaRegistration, ReplicaView, ServingState};
 
 /// Who reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reader {
+pub enum FetchClient {
     /// A consumer.
     Consumer {
         /// Whether it can be sent to another replica, and so may also read at a follower (F-4).
-        origin: Origin,
+        client_metadata: ClientMetadata,
         /// How far it may see.
-        isolation: Isolation,
+        isolation: IsolationLevel,
     },
     /// A replica of the partition (F-1).
     Follower {
@@ -39,16 +42,16 @@ pub enum Reader {
 
 /// What a consumer's request tells of it (F-4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
+pub enum ClientMetadata {
     /// A request that carries client metadata: Fetch from version 11 on.
-    Known,
+    Present,
     /// An older request, or one that only the leader may answer.
-    Unknown,
+    Absent,
 }
 
 /// How far a consumer may see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Isolation {
+pub enum IsolationLevel {
     /// Up to the watermark.
     ReadUncommitted,
     /// Up to the first open transaction.
@@ -57,18 +60,18 @@ pub enum Isolation {
 
 /// The end of what a reader may see, exclusive (F-7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Bound {
+pub enum FetchIsolation {
     /// Followers see everything.
     LogEnd,
     /// Consumers see what is committed.
-    Watermark,
+    HighWatermark,
     /// Or what is committed and belongs to no open transaction.
     LastStable,
 }
 
 /// What a request claims to know of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Claim {
+pub struct ExpectedPartition {
     /// The leader epoch the client believes in; absent: no claim (F-3).
     pub leader_epoch: Option<LeaderEpoch>,
     /// The identity under which it asks; absent below Fetch version 13.
@@ -88,10 +91,10 @@ pub struct LeaderHint {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FetchRefusal {
     /// The identity is not that of the topic held here (F-2).
-    #[error("topic {held} is held, {given} was asked for")]
+    #[error("topic {current} is held, {given} was asked for")]
     InconsistentTopicId {
         /// Held here.
-        held: TopicId,
+        current: TopicId,
         /// Asked for.
         given: TopicId,
     },
@@ -107,12 +110,12 @@ pub enum FetchRefusal {
         hint: LeaderHint,
     },
     /// The client knows of a later leadership than this broker does (F-3).
-    #[error("leader epoch {given} is not known yet, {held} is")]
+    #[error("leader epoch {given} is not known yet, {current} is")]
     UnknownLeaderEpoch {
         /// As given.
         given: LeaderEpoch,
         /// Known here.
-        held: LeaderEpoch,
+        current: LeaderEpoch,
     },
     /// This replica may not serve this reader (F-4).
     #[error("led by {:?} in epoch {}", hint.leader, hint.epoch)]
@@ -131,20 +134,20 @@ pub enum FetchRefusal {
         hint: LeaderHint,
     },
     /// A former incarnation reads (F-29).
-    #[error("broker epoch {given} is stale, {held} is registered")]
+    #[error("broker epoch {given} is stale, {current} is registered")]
     StaleBrokerEpoch {
         /// Registered.
-        held: BrokerEpoch,
+        current: BrokerEpoch,
         /// As given.
         given: BrokerEpoch,
         /// Who leads.
         hint: LeaderHint,
     },
     /// The offset lies outside of the log, or its epoch has no end here (L-44, F-22).
-    #[error("offset {asked} is outside of {}..{end}", start.0)]
+    #[error("offset {requested} is outside of {}..{end}", start.0)]
     OffsetOutOfRange {
         /// Asked for.
-        asked: Offset,
+        requested: Offset,
         /// Log start.
         start: LogStart,
         /// Log end.
@@ -157,49 +160,52 @@ pub enum FetchRefusal {
 ///
 /// # Errors
 /// The first check that fails, with evidence.
-pub fn admit(
-    view: &View,
-    assignment: &Assignment,
-    reader: Reader,
-    claim: Claim,
-) -> Result<Bound, FetchRefusal> {
-    let held = assignment.partition.topic;
-    if let Some(given) = claim.topic
-        && given != held
+pub fn validate_fetch(
+    view: &ReplicaView,
+    assignment: &ReplicaAssignment,
+    reader: FetchClient,
+    expected: ExpectedPartition,
+) -> Result<FetchIsolation, FetchRefusal> {
+    let current = assignment.partition.topic;
+    if let Some(given) = expected.topic
+        && given != current
     {
-        return Err(FetchRefusal::InconsistentTopicId { held, given });
+        return Err(FetchRefusal::InconsistentTopicId { current, given });
     }
-    if view.serving == Serving::Offline {
+    if view.serving == ServingState::Offline {
         return Err(FetchRefusal::LogOffline);
     }
     let hint = LeaderHint {
         leader: view.leader,
         epoch: view.leader_epoch,
     };
-    check_epoch(claim.leader_epoch, hint)?;
-    let leads = matches!(view.serving, Serving::Leader { .. });
+    check_leader_epoch(expected.leader_epoch, hint)?;
+    let is_leader = matches!(view.serving, ServingState::Leader { .. });
     match reader {
-        Reader::Consumer { origin, isolation } => {
-            if !leads && origin == Origin::Unknown {
+        FetchClient::Consumer {
+            client_metadata,
+            isolation,
+        } => {
+            if !is_leader && client_metadata == ClientMetadata::Absent {
                 return Err(FetchRefusal::NotLeader { hint });
             }
             Ok(match isolation {
-                _ if mutants::is_selected(Mutant::ReadPastWatermark) => Bound::LogEnd,
-                Isolation::ReadUncommitted => Bound::Watermark,
-                Isolation::ReadCommitted => Bound::LastStable,
+                _ if mutants::is_selected(Mutant::ReadPastWatermark) => FetchIsolation::LogEnd,
+                IsolationLevel::ReadUncommitted => FetchIsolation::HighWatermark,
+                IsolationLevel::ReadCommitted => FetchIsolation::LastStable,
             })
         }
-        Reader::Follower { .. } if !leads => Err(FetchRefusal::NotLeader { hint }),
-        Reader::Follower { id, epoch } => {
+        FetchClient::Follower { .. } if !is_leader => Err(FetchRefusal::NotLeader { hint }),
+        FetchClient::Follower { id, epoch } => {
             if id == assignment.me || !assignment.state.replicas.contains(&id) {
                 return Err(FetchRefusal::NotAReplica {
                     reader: id,
-                    given: claim.leader_epoch,
+                    given: expected.leader_epoch,
                     hint,
                 });
             }
-            check_incarnation(epoch, assignment.registrations.get(&id), hint)?;
-            Ok(Bound::LogEnd)
+            check_broker_epoch(epoch, assignment.registrations.get(&id), hint)?;
+            Ok(FetchIsolation::LogEnd)
         }
     }
 }
@@ -209,25 +215,25 @@ pub fn admit(
 ///
 /// # Errors
 /// [`FetchRefusal::FencedLeaderEpoch`] or [`FetchRefusal::UnknownLeaderEpoch`].
-pub fn check_epoch(given: Option<LeaderEpoch>, hint: LeaderHint) -> Result<(), FetchRefusal> {
+pub fn check_leader_epoch(given: Option<LeaderEpoch>, hint: LeaderHint) -> Result<(), FetchRefusal> {
     match given {
         Some(given) if given < hint.epoch => Err(FetchRefusal::FencedLeaderEpoch { given, hint }),
         Some(given) if hint.epoch < given => Err(FetchRefusal::UnknownLeaderEpoch {
             given,
-            held: hint.epoch,
+            current: hint.epoch,
         }),
         Some(_) | None => Ok(()),
     }
 }
 
-fn check_incarnation(
+fn check_broker_epoch(
     given: Option<BrokerEpoch>,
-    registered: Option<&Registration>,
+    registered: Option<&ReplicaRegistration>,
     hint: LeaderHint,
 ) -> Result<(), FetchRefusal> {
     match (given, registered) {
         (Some(given), Some(registered)) if given < registered.epoch => Err(FetchRefusal::StaleBrokerEpoch {
-            held: registered.epoch,
+            current: registered.epoch,
             given,
             hint,
         }),
@@ -239,9 +245,13 @@ fn check_incarnation(
 ///
 /// # Errors
 /// [`FetchRefusal::OffsetOutOfRange`].
-pub fn check_range(asked: Offset, start: LogStart, end: LogEnd) -> Result<(), FetchRefusal> {
-    if asked < start.0 || end.0 < asked {
-        return Err(FetchRefusal::OffsetOutOfRange { asked, start, end });
+pub fn check_offset_range(requested: Offset, start: LogStart, end: LogEnd) -> Result<(), FetchRefusal> {
+    if requested < start.0 || end.0 < requested {
+        return Err(FetchRefusal::OffsetOutOfRange {
+            requested,
+            start,
+            end,
+        });
     }
     Ok(())
 }
@@ -253,17 +263,25 @@ pub fn check_range(asked: Offset, start: LogStart, end: LogEnd) -> Result<(), Fe
 /// # Errors
 /// [`FetchRefusal::OffsetOutOfRange`] if our history has no answer, or the offset lies before the log: that is checked
 /// before the histories are compared.
-pub fn divergence(
+pub fn diverging_epoch(
     last_fetched: LeaderEpoch,
-    asked: Offset,
-    found: Option<EpochEnd>,
+    requested: Offset,
+    found: Option<EpochEndOffset>,
     start: LogStart,
     end: LogEnd,
-) -> Result<Option<EpochEnd>, FetchRefusal> {
-    let found = found.ok_or(FetchRefusal::OffsetOutOfRange { asked, start, end })?;
-    if asked < start.0 {
-        return Err(FetchRefusal::OffsetOutOfRange { asked, start, end });
+) -> Result<Option<EpochEndOffset>, FetchRefusal> {
+    let found = found.ok_or(FetchRefusal::OffsetOutOfRange {
+        requested,
+        start,
+        end,
+    })?;
+    if requested < start.0 {
+        return Err(FetchRefusal::OffsetOutOfRange {
+            requested,
+            start,
+            end,
+        });
     }
-    let diverges = found.epoch < last_fetched || found.end < asked;
+    let diverges = found.epoch < last_fetched || found.end < requested;
     Ok(diverges.then_some(found))
 }

@@ -3,13 +3,14 @@
 
 use ids::{LeaderEpoch, Offset, PartitionId};
 
-use super::Bound;
-use crate::offsets::EpochEnd;
-use crate::replica::{Serving, View};
+use super::FetchIsolation;
+use crate::offsets::EpochEndOffset;
+use crate::replica::{ReplicaView, ServingState};
 
 /// A place in a log, precise enough to count bytes between two of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Position {
+#[doc(alias = "LogOffsetMetadata")]
+pub struct LogPosition {
     /// The record.
     pub offset: Offset,
     /// The segment that holds it, by its base offset.
@@ -20,15 +21,17 @@ pub struct Position {
 
 /// One partition of a fetch that waits, as it was when the wait began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Awaited {
+#[doc(alias = "FetchPartitionStatus")]
+#[doc(alias = "DelayedFetch")]
+pub struct DelayedFetchPartition {
     /// Which partition.
     pub partition: PartitionId,
     /// From where it is read.
-    pub from: Position,
+    pub from: LogPosition,
     /// Up to which end.
-    pub bound: Bound,
+    pub bound: FetchIsolation,
     /// At most so many bytes count (the request's limit for the partition).
-    pub max: u64,
+    pub max_bytes: u64,
     /// The leadership under which the wait began.
     pub leader_epoch: LeaderEpoch,
     /// Whether it was read at the leader.
@@ -46,13 +49,13 @@ pub enum AtLeader {
 
 /// What a partition looks like on waking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Reached<'a> {
+pub struct PartitionSnapshot<'a> {
     /// The replica; absent if it has left this broker.
-    pub view: Option<&'a View>,
+    pub view: Option<&'a ReplicaView>,
     /// Where the reader's bound is now.
-    pub bound: Position,
+    pub bound: LogPosition,
     /// The reader's history leaves ours here.
-    pub diverging: Option<EpochEnd>,
+    pub diverging: Option<EpochEndOffset>,
     /// Whether the reader's traffic is held back at the moment: it then gets nothing and does not end the wait (F-16).
     pub throttled: Throttled,
 }
@@ -68,50 +71,50 @@ pub enum Throttled {
 
 /// What one partition adds to a waiting fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Watched {
+pub enum PartitionReadiness {
     /// Answer now: the reader must be told something.
-    Answer,
+    CompleteNow,
     /// So many bytes are there.
     Bytes(u64),
 }
 
-impl Awaited {
+impl DelayedFetchPartition {
     /// Looks at the partition again (F-13).
     #[must_use]
-    pub fn look(&self, now: &Reached<'_>) -> Watched {
+    pub fn readiness(&self, now: &PartitionSnapshot<'_>) -> PartitionReadiness {
         let Some(view) = now.view else {
-            return Watched::Answer;
+            return PartitionReadiness::CompleteNow;
         };
-        let leads = matches!(view.serving, Serving::Leader { .. });
-        let same_role = leads == (self.at_leader == AtLeader::Yes);
-        let unusable = view.serving == Serving::Offline || view.leader_epoch != self.leader_epoch;
+        let is_leader = matches!(view.serving, ServingState::Leader { .. });
+        let same_role = is_leader == (self.at_leader == AtLeader::Yes);
+        let unusable = view.serving == ServingState::Offline || view.leader_epoch != self.leader_epoch;
         if unusable || !same_role || now.diverging.is_some() {
-            return Watched::Answer;
+            return PartitionReadiness::CompleteNow;
         }
         if now.bound.offset < self.from.offset {
-            return Watched::Answer; // The log was truncated below the reader.
+            return PartitionReadiness::CompleteNow; // The log was truncated below the reader.
         }
         if now.throttled == Throttled::Yes {
-            return Watched::Bytes(0);
+            return PartitionReadiness::Bytes(0);
         }
         if self.from.segment < now.bound.segment {
-            return Watched::Answer; // A segment was rolled: at least the rest of the old one is there.
+            return PartitionReadiness::CompleteNow; // A segment was rolled: at least the rest of the old one is there.
         }
         if now.bound.offset == self.from.offset {
-            return Watched::Bytes(0);
+            return PartitionReadiness::Bytes(0);
         }
-        Watched::Bytes(now.bound.byte.saturating_sub(self.from.byte).min(self.max))
+        PartitionReadiness::Bytes(now.bound.byte.saturating_sub(self.from.byte).min(self.max_bytes))
     }
 }
 
 /// Whether a waiting fetch is answered, given what each of its partitions adds and the least that it waits for (F-13).
 #[must_use]
-pub fn is_due(partitions: impl IntoIterator<Item = Watched>, min: u64) -> bool {
+pub fn can_complete(partitions: impl IntoIterator<Item = PartitionReadiness>, min: u64) -> bool {
     let mut bytes: u64 = 0;
     for partition in partitions {
         match partition {
-            Watched::Answer => return true,
-            Watched::Bytes(more) => bytes = bytes.saturating_add(more),
+            PartitionReadiness::CompleteNow => return true,
+            PartitionReadiness::Bytes(more) => bytes = bytes.saturating_add(more),
         }
     }
     min <= bytes
@@ -119,24 +122,25 @@ pub fn is_due(partitions: impl IntoIterator<Item = Watched>, min: u64) -> bool {
 
 /// What happened to a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wake {
+pub enum WakeReason {
     /// It grew.
     Appended,
     /// The watermark moved, here or as the leader said.
-    WatermarkMoved,
+    HighWatermarkMoved,
     /// Role, leader or epoch changed, or the replica left.
     RoleChanged,
 }
 
 /// Whether a fetch that waits for a bound must look again after that (F-14).
 #[must_use]
-pub fn woken_by(wake: Wake, bound: Bound) -> bool {
+pub fn should_wake(wake: WakeReason, bound: FetchIsolation) -> bool {
     match (wake, bound) {
-        (Wake::RoleChanged, _)
-        | (Wake::Appended, Bound::LogEnd)
-        | (Wake::WatermarkMoved, Bound::Watermark | Bound::LastStable) => true,
-        (Wake::Appended, Bound::Watermark | Bound::LastStable) | (Wake::WatermarkMoved, Bound::LogEnd) => {
-            false
+        (WakeReason::RoleChanged, _)
+        | (WakeReason::Appended, FetchIsolation::LogEnd)
+        | (WakeReason::HighWatermarkMoved, FetchIsolation::HighWatermark | FetchIsolation::LastStable) => {
+            true
         }
+        (WakeReason::Appended, FetchIsolation::HighWatermark | FetchIsolation::LastStable)
+        | (WakeReason::HighWatermarkMoved, FetchIsolation::LogEnd) => false,
     }
 }

@@ -2,7 +2,7 @@
 
 use ids::{LeaderEpoch, Offset, PartitionId};
 
-use crate::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart};
+use crate::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
 
 /// A follower's log, as the fetcher must know it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct LocalLog {
 
 /// What is asked of the leader for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Fetch {
+pub struct PartitionFetch {
     /// From where: the log's end.
     pub offset: Offset,
     /// Under which leadership.
@@ -30,71 +30,71 @@ pub struct Fetch {
 
 /// A leader's answer for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum PartitionResponse {
     /// Records, perhaps none, and what the leader says of its log.
     Records {
         /// The leader's watermark.
-        watermark: HighWatermark,
+        high_watermark: HighWatermark,
         /// The leader's log start.
         log_start: LogStart,
     },
     /// The histories part. `ours` is our own history's answer for the leader's epoch (L-51).
     Diverging {
         /// The leader's.
-        theirs: EpochEnd,
+        leader_end: EpochEndOffset,
         /// Ours.
-        ours: Option<EpochEnd>,
+        local_end: Option<EpochEndOffset>,
     },
     /// An error.
-    Failed(Failure),
+    Error(PartitionError),
 }
 
 /// Why a partition got no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Failure {
+pub enum PartitionError {
     /// What was asked for lies outside of the leader's log (F-24).
     OutOfRange,
     /// Our leader epoch is over: newer metadata is on its way (F-26).
     FencedLeaderEpoch,
     /// The leader does not know yet that it leads, or anything else that passes.
-    Passing,
+    Retriable,
 }
 
 /// How what was wanted of a log ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum LogWriteOutcome {
     /// It is done, and the log is like this.
     Done(LocalLog),
     /// The log did not end where it was thought to: fetched again from where it does (F-25).
-    LogMoved(LocalLog),
+    OffsetMismatch(LocalLog),
     /// The records are damaged: fetched again after a back-off (F-26).
-    Refused,
+    CorruptRecords,
     /// The disk has no room: tried again after the longest back-off, for room may come.
-    NoRoom,
+    DiskFull,
     /// The log cannot be written: the partition is given up until it is followed anew (F-26, L-55).
     Failed,
 }
 
-/// What must be done for a partition. Where [`crate::replica::Replica::follows`] says no, nothing is done and nothing is
-/// reported: the new leadership has been, or will be, told with [`super::Fetcher::follow`] or
-/// [`super::Fetcher::unfollow`].
+/// What must be done for a partition. Where [`crate::replica::Replica::check_follower_epoch`] says no, nothing is done and nothing is
+/// reported: the new leadership has been, or will be, told with [`super::ReplicaFetcher::add_partition`] or
+/// [`super::ReplicaFetcher::remove_partition`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Append the records of the answer; then report [`super::Fetcher::appended`]. Then take the leader's watermark and log
+    /// Append the records of the answer; then report [`super::ReplicaFetcher::on_appended`]. Then take the leader's watermark and log
     /// start over (F-25).
     Append {
         /// Which partition.
         partition: PartitionId,
-        /// Under which leadership it was asked for; see [`crate::replica::Replica::follows`].
+        /// Under which leadership it was asked for; see [`crate::replica::Replica::check_follower_epoch`].
         leader_epoch: LeaderEpoch,
         /// Where the log must end.
         at: LogEnd,
         /// The leader's watermark.
-        watermark: HighWatermark,
+        high_watermark: HighWatermark,
         /// The leader's log start.
         log_start: LogStart,
     },
-    /// Cut the log back, then report [`super::Fetcher::truncated`].
+    /// Cut the log back, then report [`super::ReplicaFetcher::on_truncated`].
     TruncateTo {
         /// Which partition.
         partition: PartitionId,
@@ -103,22 +103,22 @@ pub enum Effect {
         /// The new end.
         to: LogEnd,
     },
-    /// Ask the leader for its log's end (F-24); report [`super::Fetcher::leader_end`].
-    AskLeaderEnd {
+    /// Ask the leader for its log's end (F-24); report [`super::ReplicaFetcher::on_latest_offset`].
+    FetchLatestOffset {
         /// Which partition.
         partition: PartitionId,
         /// Under which leadership.
         leader_epoch: LeaderEpoch,
     },
-    /// Ask the leader for its log's start (F-24); report [`super::Fetcher::leader_start`].
-    AskLeaderStart {
+    /// Ask the leader for its log's start (F-24); report [`super::ReplicaFetcher::on_earliest_offset`].
+    FetchEarliestOffset {
         /// Which partition.
         partition: PartitionId,
         /// Under which leadership.
         leader_epoch: LeaderEpoch,
     },
-    /// Drop the whole log and begin anew at this offset (F-24), then report [`super::Fetcher::truncated`].
-    RestartAt {
+    /// Drop the whole log and begin anew at this offset (F-24), then report [`super::ReplicaFetcher::on_truncated`].
+    TruncateFullyAndStartAt {
         /// Which partition.
         partition: PartitionId,
         /// Under which leadership.

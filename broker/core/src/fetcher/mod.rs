@@ -23,35 +23,37 @@ use std::time::Duration;
 
 use ids::{BrokerId, LeaderEpoch, Moment, PartitionId};
 
-pub use self::exchange::{Answer, Effect, Failure, Fetch, LocalLog, Outcome};
-pub use self::told::{Saying, Told};
-pub use self::track::truncation_point;
-use self::track::{Backoff, FIRST_BACKOFF, Stage, Track};
+pub use self::exchange::{
+    Effect, LocalLog, LogWriteOutcome, PartitionError, PartitionFetch, PartitionResponse,
+};
+pub use self::told::{FetchSessionHandler, SessionDelta};
+pub use self::track::truncation_offset;
+use self::track::{Backoff, FetchStage, INITIAL_BACKOFF, PartitionFetchState};
 use crate::offsets::{HighWatermark, LogEnd, LogStart};
 
 /// Requests that may be on their way at once. One rests at the leader most of the time; the second takes up partitions
 /// that came meanwhile, so that a new leadership does not wait for the end of a long poll.
-const REQUESTS_MAX: usize = 2;
+const MAX_IN_FLIGHT_REQUESTS: usize = 2;
 
 /// Names a request of this fetcher; the shell sends those of one fetcher over separate connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RequestId(pub u64);
+pub struct FetchRequestId(pub u64);
 
 /// A request to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Plan {
+pub struct FetchPlan {
     /// Its name.
-    pub request: RequestId,
+    pub request: FetchRequestId,
     /// What it asks for. The leader reads in this order and may run out of bytes on the way, so each request begins one
     /// partition later than the one before.
-    pub fetches: Vec<(PartitionId, Fetch)>,
+    pub fetches: Vec<(PartitionId, PartitionFetch)>,
 }
 
 /// What to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Next {
+pub enum FetchAction {
     /// Send this.
-    Send(Plan),
+    Send(FetchPlan),
     /// Nothing before this moment.
     WaitUntil(Moment),
     /// Nothing until something happens.
@@ -60,30 +62,32 @@ pub enum Next {
 
 /// Everything that is fetched from one leader.
 #[derive(Clone, Debug)]
-pub struct Fetcher {
+#[doc(alias = "ReplicaFetcherThread")]
+#[doc(alias = "AbstractFetcherThread")]
+pub struct ReplicaFetcher {
     leader: BrokerId,
     /// `replica.fetch.backoff.ms`: the longest back-off.
     backoff_max: Duration,
-    tracks: BTreeMap<PartitionId, Track>,
-    flights: BTreeMap<RequestId, BTreeMap<PartitionId, Fetch>>,
-    next_request: RequestId,
+    partitions: BTreeMap<PartitionId, PartitionFetchState>,
+    in_flight: BTreeMap<FetchRequestId, BTreeMap<PartitionId, PartitionFetch>>,
+    next_request: FetchRequestId,
     /// Where the last request began.
-    last_first: Option<PartitionId>,
+    last_first_partition: Option<PartitionId>,
     /// The leader cannot be reached: nothing is sent before this.
     unreachable: Option<Backoff>,
 }
 
-impl Fetcher {
+impl ReplicaFetcher {
     /// A fetcher that fetches nothing yet. `backoff_max` is `replica.fetch.backoff.ms`.
     #[must_use]
-    pub fn of(leader: BrokerId, backoff_max: Duration) -> Self {
+    pub fn new(leader: BrokerId, backoff_max: Duration) -> Self {
         Self {
             leader,
             backoff_max,
-            tracks: BTreeMap::new(),
-            flights: BTreeMap::new(),
-            next_request: RequestId(0),
-            last_first: None,
+            partitions: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
+            next_request: FetchRequestId(0),
+            last_first_partition: None,
             unreachable: None,
         }
     }
@@ -97,14 +101,14 @@ impl Fetcher {
     /// Whether it has no partitions and nothing on its way, so that it can be dropped.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.tracks.is_empty() && self.flights.is_empty()
+        self.partitions.is_empty() && self.in_flight.is_empty()
     }
 
     /// Partitions that are given up until their leadership changes, for the metric.
-    pub fn given_up(&self) -> impl Iterator<Item = PartitionId> + '_ {
-        self.tracks
+    pub fn failed_partitions(&self) -> impl Iterator<Item = PartitionId> + '_ {
+        self.partitions
             .iter()
-            .filter(|(_, track)| track.stage == Stage::GivenUp)
+            .filter(|(_, state)| state.stage == FetchStage::Failed)
             .map(|(id, _)| *id)
     }
 
@@ -112,22 +116,23 @@ impl Fetcher {
     /// with records but without a history is cut back to its watermark first, for nothing else in it is known to agree
     /// with anyone (F-23).
     #[must_use]
-    pub fn follow(
+    pub fn add_partition(
         &mut self,
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
         log: LocalLog,
-        watermark: HighWatermark,
+        high_watermark: HighWatermark,
     ) -> Vec<Effect> {
-        let has_no_history = log.last_epoch.is_none() && log.start.0 < log.end.0 && watermark.0 < log.end.0;
+        let has_no_history =
+            log.last_epoch.is_none() && log.start.0 < log.end.0 && high_watermark.0 < log.end.0;
         let stage = if has_no_history {
-            Stage::Truncating
+            FetchStage::Truncating
         } else {
-            Stage::Ready
+            FetchStage::Ready
         };
-        self.tracks.insert(
+        self.partitions.insert(
             partition,
-            Track {
+            PartitionFetchState {
                 leader_epoch,
                 log,
                 stage,
@@ -135,7 +140,7 @@ impl Fetcher {
             },
         );
         if has_no_history {
-            let to = LogEnd(watermark.0.max(log.start.0));
+            let to = LogEnd(high_watermark.0.max(log.start.0));
             return vec![Effect::TruncateTo {
                 partition,
                 leader_epoch,
@@ -146,62 +151,70 @@ impl Fetcher {
     }
 
     /// Follows a partition no longer. What is still on its way for it is ignored.
-    pub fn unfollow(&mut self, partition: PartitionId) {
-        self.tracks.remove(&partition);
+    pub fn remove_partition(&mut self, partition: PartitionId) {
+        self.partitions.remove(&partition);
     }
 
     /// What to send next: everything that is ready and not asked for already. To be asked after each event, again and
     /// again until it says to wait.
     #[must_use]
-    pub fn next(&mut self, now: Moment) -> Next {
-        self.next_but(now, |_, _| false)
+    pub fn next_action(&mut self, now: Moment) -> FetchAction {
+        self.next_action_excluding(now, |_, _| false)
     }
 
     /// The same without the partitions that a throttle holds back where their logs end.
     #[must_use]
-    pub fn next_but(&mut self, now: Moment, mut is_held: impl FnMut(PartitionId, LogEnd) -> bool) -> Next {
+    pub fn next_action_excluding(
+        &mut self,
+        now: Moment,
+        mut is_throttled: impl FnMut(PartitionId, LogEnd) -> bool,
+    ) -> FetchAction {
         if let Some(backoff) = self.unreachable
             && now < backoff.until
         {
-            return Next::WaitUntil(backoff.until);
+            return FetchAction::WaitUntil(backoff.until);
         }
-        if self.flights.len() < REQUESTS_MAX && !self.is_appending() {
-            let mut fetches: Vec<(PartitionId, Fetch)> = self
-                .tracks
+        if self.in_flight.len() < MAX_IN_FLIGHT_REQUESTS && !self.is_appending() {
+            let mut fetches: Vec<(PartitionId, PartitionFetch)> = self
+                .partitions
                 .iter()
-                .filter(|(partition, track)| track.is_ready(now) && !self.is_asked(**partition))
-                .filter(|(partition, track)| !is_held(**partition, track.log.end))
-                .map(|(partition, track)| (*partition, track.fetch()))
+                .filter(|(partition, state)| state.is_ready(now) && !self.is_in_flight(**partition))
+                .filter(|(partition, state)| !is_throttled(**partition, state.log.end))
+                .map(|(partition, state)| (*partition, state.fetch_params()))
                 .collect();
             if !fetches.is_empty() {
-                let after_last = |(partition, _): &(PartitionId, Fetch)| Some(*partition) > self.last_first;
+                let after_last = |(partition, _): &(PartitionId, PartitionFetch)| {
+                    Some(*partition) > self.last_first_partition
+                };
                 let first = fetches.iter().position(after_last).unwrap_or(0);
                 fetches.rotate_left(first);
-                self.last_first = fetches.first().map(|(partition, _)| *partition);
+                self.last_first_partition = fetches.first().map(|(partition, _)| *partition);
                 let request = self.next_request;
-                self.next_request = RequestId(request.0 + 1);
-                self.flights.insert(request, fetches.iter().copied().collect());
-                return Next::Send(Plan { request, fetches });
+                self.next_request = FetchRequestId(request.0 + 1);
+                self.in_flight.insert(request, fetches.iter().copied().collect());
+                return FetchAction::Send(FetchPlan { request, fetches });
             }
         }
         let backing_off = self
-            .tracks
+            .partitions
             .values()
-            .filter_map(Track::ready_at)
+            .filter_map(PartitionFetchState::ready_at)
             .filter(|at| now < *at)
             .min();
-        backing_off.map_or(Next::Wait, Next::WaitUntil)
+        backing_off.map_or(FetchAction::Wait, FetchAction::WaitUntil)
     }
 
     /// While records of an answer are appended, the rest of that request is not asked for again: it would rest at the
     /// leader in a request of its own, and what was just appended would have to wait for the end of a long poll. The
     /// leader would learn of the append only then, and every producer with `acks=all` with it.
     fn is_appending(&self) -> bool {
-        self.tracks.values().any(|track| track.stage == Stage::Appending)
+        self.partitions
+            .values()
+            .any(|state| state.stage == FetchStage::Appending)
     }
 
-    fn is_asked(&self, partition: PartitionId) -> bool {
-        self.flights
+    fn is_in_flight(&self, partition: PartitionId) -> bool {
+        self.in_flight
             .values()
             .any(|fetches| fetches.contains_key(&partition))
     }
@@ -210,97 +223,105 @@ impl Fetcher {
     ///
     /// An answer counts only if the partition still stands where it was asked for, under the same leadership (F-26).
     #[must_use]
-    pub fn answered(
+    pub fn on_response(
         &mut self,
-        request: RequestId,
-        answers: &BTreeMap<PartitionId, Answer>,
+        request: FetchRequestId,
+        responses: &BTreeMap<PartitionId, PartitionResponse>,
         now: Moment,
     ) -> Vec<Effect> {
-        let Some(asked) = self.flights.remove(&request) else {
+        let Some(requested) = self.in_flight.remove(&request) else {
             return Vec::new();
         };
         self.unreachable = None;
         let mut effects = Vec::new();
-        for (partition, fetch) in asked {
-            let Some(answer) = answers.get(&partition) else {
+        for (partition, fetch) in requested {
+            let Some(response) = responses.get(&partition) else {
                 continue;
             };
-            let Some(track) = self.tracks.get_mut(&partition) else {
+            let Some(state) = self.partitions.get_mut(&partition) else {
                 continue;
             };
-            if track.stage != Stage::Ready || track.fetch() != fetch {
+            if state.stage != FetchStage::Ready || state.fetch_params() != fetch {
                 continue;
             }
-            effects.extend(track.answered(partition, *answer, self.backoff_max, now));
+            effects.extend(state.on_response(partition, *response, self.backoff_max, now));
         }
         effects
     }
 
     /// A request could not be sent, or its answer was lost.
-    pub fn unreachable(&mut self, request: RequestId, now: Moment) {
-        self.flights.remove(&request);
-        let length = self
+    pub fn unreachable(&mut self, request: FetchRequestId, now: Moment) {
+        self.in_flight.remove(&request);
+        let duration = self
             .unreachable
-            .map_or(FIRST_BACKOFF, |last| last.length * 2)
+            .map_or(INITIAL_BACKOFF, |last| last.duration * 2)
             .min(self.backoff_max);
         self.unreachable = Some(Backoff {
-            until: now.after(length),
-            length,
+            until: now.after(duration),
+            duration,
         });
     }
 
     /// An append under this leadership has ended. Of another one nothing counts here and below: it tells of a log as it
     /// was then (F-26).
-    pub fn appended(
+    pub fn on_appended(
         &mut self,
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
-        outcome: Outcome,
+        outcome: LogWriteOutcome,
         now: Moment,
     ) {
-        self.worked((partition, leader_epoch), Stage::Appending, outcome, now);
+        self.on_log_write((partition, leader_epoch), FetchStage::Appending, outcome, now);
     }
 
     /// A cut, or a new beginning, has ended. Where there was no room for it, the leader is asked anew later.
-    pub fn truncated(
+    pub fn on_truncated(
         &mut self,
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
-        outcome: Outcome,
+        outcome: LogWriteOutcome,
         now: Moment,
     ) {
-        self.worked((partition, leader_epoch), Stage::Truncating, outcome, now);
+        self.on_log_write((partition, leader_epoch), FetchStage::Truncating, outcome, now);
     }
 
-    fn worked(&mut self, followed: (PartitionId, LeaderEpoch), stage: Stage, outcome: Outcome, now: Moment) {
+    fn on_log_write(
+        &mut self,
+        key: (PartitionId, LeaderEpoch),
+        stage: FetchStage,
+        outcome: LogWriteOutcome,
+        now: Moment,
+    ) {
         let backoff_max = self.backoff_max;
-        let Some(track) = self.located(followed, stage) else {
+        let Some(state) = self.partition_in_stage(key, stage) else {
             return;
         };
-        track.stage = Stage::Ready;
+        state.stage = FetchStage::Ready;
         match outcome {
-            Outcome::Done(log) | Outcome::LogMoved(log) => track.log = log,
-            Outcome::Refused => track.back_off(backoff_max, now),
-            Outcome::NoRoom => track.wait_for_room(backoff_max, now),
-            Outcome::Failed => track.stage = Stage::GivenUp,
+            LogWriteOutcome::Done(log) | LogWriteOutcome::OffsetMismatch(log) => state.log = log,
+            LogWriteOutcome::CorruptRecords => state.back_off(backoff_max, now),
+            LogWriteOutcome::DiskFull => state.back_off_disk_full(backoff_max, now),
+            LogWriteOutcome::Failed => state.stage = FetchStage::Failed,
         }
     }
 
     /// The leader told where its log ends (F-24).
     #[must_use]
-    pub fn leader_end(
+    pub fn on_latest_offset(
         &mut self,
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
-        end: Result<LogEnd, Failure>,
+        end: Result<LogEnd, PartitionError>,
         now: Moment,
     ) -> Vec<Effect> {
-        let Some(track) = self.located((partition, leader_epoch), Stage::LocatingEnd) else {
+        let Some(state) =
+            self.partition_in_stage((partition, leader_epoch), FetchStage::FetchingLatestOffset)
+        else {
             return Vec::new();
         };
         match end {
-            Ok(end) if end < track.log.end => {
-                track.stage = Stage::Truncating;
+            Ok(end) if end < state.log.end => {
+                state.stage = FetchStage::Truncating;
                 vec![Effect::TruncateTo {
                     partition,
                     leader_epoch,
@@ -308,14 +329,14 @@ impl Fetcher {
                 }]
             }
             Ok(_) => {
-                track.stage = Stage::LocatingStart;
-                vec![Effect::AskLeaderStart {
+                state.stage = FetchStage::FetchingEarliestOffset;
+                vec![Effect::FetchEarliestOffset {
                     partition,
                     leader_epoch,
                 }]
             }
             Err(_) => {
-                track.stage = Stage::Ready;
+                state.stage = FetchStage::Ready;
                 let backoff_max = self.backoff_max;
                 self.back_off(partition, backoff_max, now);
                 Vec::new()
@@ -325,27 +346,29 @@ impl Fetcher {
 
     /// The leader told where its log starts (F-24).
     #[must_use]
-    pub fn leader_start(
+    pub fn on_earliest_offset(
         &mut self,
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
-        start: Result<LogStart, Failure>,
+        start: Result<LogStart, PartitionError>,
         now: Moment,
     ) -> Vec<Effect> {
-        let Some(track) = self.located((partition, leader_epoch), Stage::LocatingStart) else {
+        let Some(state) =
+            self.partition_in_stage((partition, leader_epoch), FetchStage::FetchingEarliestOffset)
+        else {
             return Vec::new();
         };
         match start {
-            Ok(start) if track.log.end.0 < start.0 => {
-                track.stage = Stage::Truncating;
-                vec![Effect::RestartAt {
+            Ok(start) if state.log.end.0 < start.0 => {
+                state.stage = FetchStage::Truncating;
+                vec![Effect::TruncateFullyAndStartAt {
                     partition,
                     leader_epoch,
                     start,
                 }]
             }
             Ok(_) | Err(_) => {
-                track.stage = Stage::Ready;
+                state.stage = FetchStage::Ready;
                 let backoff_max = self.backoff_max;
                 // What was out of range a moment ago is asked for again, so not at once.
                 self.back_off(partition, backoff_max, now);
@@ -354,16 +377,20 @@ impl Fetcher {
         }
     }
 
-    fn located(&mut self, followed: (PartitionId, LeaderEpoch), stage: Stage) -> Option<&mut Track> {
-        let (partition, leader_epoch) = followed;
-        self.tracks
+    fn partition_in_stage(
+        &mut self,
+        key: (PartitionId, LeaderEpoch),
+        stage: FetchStage,
+    ) -> Option<&mut PartitionFetchState> {
+        let (partition, leader_epoch) = key;
+        self.partitions
             .get_mut(&partition)
-            .filter(|track| track.leader_epoch == leader_epoch && track.stage == stage)
+            .filter(|state| state.leader_epoch == leader_epoch && state.stage == stage)
     }
 
     fn back_off(&mut self, partition: PartitionId, backoff_max: Duration, now: Moment) {
-        if let Some(track) = self.tracks.get_mut(&partition) {
-            track.back_off(backoff_max, now);
+        if let Some(state) = self.partitions.get_mut(&partition) {
+            state.back_off(backoff_max, now);
         }
     }
 }

@@ -4,31 +4,31 @@ use std::time::Duration;
 
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 
-use super::exchange::{Answer, Effect, Failure, Fetch, LocalLog};
+use super::exchange::{Effect, LocalLog, PartitionError, PartitionFetch, PartitionResponse};
 use crate::mutants::{self, Mutant};
-use crate::offsets::{EpochEnd, LogEnd};
+use crate::offsets::{EpochEndOffset, LogEnd};
 
 /// The first back-off after an error; it doubles up to the configured one. Most errors are a leader that has not heard
 /// of its election yet.
-pub(super) const FIRST_BACKOFF: Duration = Duration::from_millis(20);
+pub(super) const INITIAL_BACKOFF: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Backoff {
     pub until: Moment,
-    pub length: Duration,
+    pub duration: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Track {
+pub(super) struct PartitionFetchState {
     pub leader_epoch: LeaderEpoch,
     pub log: LocalLog,
-    pub stage: Stage,
+    pub stage: FetchStage,
     /// The last back-off since an answer was good.
     pub backoff: Option<Backoff>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(super) enum FetchStage {
     /// To be fetched, once any back-off is over.
     Ready,
     /// Records are being appended.
@@ -36,18 +36,18 @@ pub(super) enum Stage {
     /// The log is being cut back or begun anew.
     Truncating,
     /// The leader is asked where its log ends.
-    LocatingEnd,
+    FetchingLatestOffset,
     /// The leader is asked where its log starts.
-    LocatingStart,
+    FetchingEarliestOffset,
     /// Our leader epoch is over; nothing until the metadata says more.
     AwaitingMetadata,
     /// The log cannot be written; nothing until the replica is followed anew.
-    GivenUp,
+    Failed,
 }
 
-impl Track {
-    pub fn fetch(&self) -> Fetch {
-        Fetch {
+impl PartitionFetchState {
+    pub fn fetch_params(&self) -> PartitionFetch {
+        PartitionFetch {
             offset: self.log.end.0,
             leader_epoch: self.leader_epoch,
             last_fetched_epoch: self.log.last_epoch,
@@ -56,76 +56,82 @@ impl Track {
     }
 
     pub fn is_ready(&self, now: Moment) -> bool {
-        self.stage == Stage::Ready && self.backoff.is_none_or(|backoff| backoff.until <= now)
+        self.stage == FetchStage::Ready && self.backoff.is_none_or(|backoff| backoff.until <= now)
     }
 
     /// When a back-off is over.
     pub fn ready_at(&self) -> Option<Moment> {
         self.backoff
-            .filter(|_| self.stage == Stage::Ready)
+            .filter(|_| self.stage == FetchStage::Ready)
             .map(|backoff| backoff.until)
     }
 
-    pub fn back_off(&mut self, longest: Duration, now: Moment) {
-        let length = self
+    pub fn back_off(&mut self, backoff_max: Duration, now: Moment) {
+        let duration = self
             .backoff
-            .map_or(FIRST_BACKOFF, |last| last.length * 2)
-            .min(longest);
+            .map_or(INITIAL_BACKOFF, |last| last.duration * 2)
+            .min(backoff_max);
         self.backoff = Some(Backoff {
-            until: now.after(length),
-            length,
+            until: now.after(duration),
+            duration,
         });
     }
 
     /// A good answer ends every back-off, so that one that doubles would stay short here.
-    pub fn wait_for_room(&mut self, longest: Duration, now: Moment) {
+    pub fn back_off_disk_full(&mut self, backoff_max: Duration, now: Moment) {
         self.backoff = Some(Backoff {
-            until: now.after(longest),
-            length: longest,
+            until: now.after(backoff_max),
+            duration: backoff_max,
         });
     }
 
-    pub fn answered(
+    pub fn on_response(
         &mut self,
         partition: PartitionId,
-        answer: Answer,
+        response: PartitionResponse,
         backoff_max: Duration,
         now: Moment,
     ) -> Option<Effect> {
-        match answer {
-            Answer::Records { watermark, log_start } => {
+        match response {
+            PartitionResponse::Records {
+                high_watermark,
+                log_start,
+            } => {
                 self.backoff = None;
-                self.stage = Stage::Appending;
+                self.stage = FetchStage::Appending;
                 Some(Effect::Append {
                     partition,
                     leader_epoch: self.leader_epoch,
                     at: self.log.end,
-                    watermark,
+                    high_watermark,
                     log_start,
                 })
             }
-            Answer::Diverging { theirs, ours } => {
+            PartitionResponse::Diverging {
+                leader_end,
+                local_end,
+            } => {
                 self.backoff = None;
-                self.stage = Stage::Truncating;
-                let to = truncation_point(theirs, ours, self.log.end);
+                self.stage = FetchStage::Truncating;
+                let to = truncation_offset(leader_end, local_end, self.log.end);
                 Some(Effect::TruncateTo {
                     partition,
                     leader_epoch: self.leader_epoch,
                     to,
                 })
             }
-            Answer::Failed(Failure::OutOfRange) => {
-                self.stage = Stage::LocatingEnd;
-                Some(Effect::AskLeaderEnd {
+            PartitionResponse::Error(PartitionError::OutOfRange) => {
+                self.stage = FetchStage::FetchingLatestOffset;
+                Some(Effect::FetchLatestOffset {
                     partition,
                     leader_epoch: self.leader_epoch,
                 })
             }
-            Answer::Failed(Failure::FencedLeaderEpoch) => {
-                self.stage = Stage::AwaitingMetadata;
+            PartitionResponse::Error(PartitionError::FencedLeaderEpoch) => {
+                self.stage = FetchStage::AwaitingMetadata;
                 None
             }
-            Answer::Failed(Failure::Passing) => {
+            PartitionResponse::Error(PartitionError::Retriable) => {
                 self.back_off(backoff_max, now);
                 None
             }
@@ -137,12 +143,16 @@ impl Track {
 /// record, `ours` our own history's answer for the leader's epoch. Where the epochs still differ, the next fetch tells
 /// the leader our new last epoch, and the histories are compared again.
 #[must_use]
-pub fn truncation_point(theirs: EpochEnd, ours: Option<EpochEnd>, log_end: LogEnd) -> LogEnd {
-    let point = match ours {
-        _ if mutants::is_selected(Mutant::TruncateToWrongEpoch) => theirs.end,
-        Some(ours) if ours.epoch == theirs.epoch => ours.end.min(theirs.end),
-        Some(ours) => ours.end,
-        None => theirs.end,
+pub fn truncation_offset(
+    leader_end: EpochEndOffset,
+    local_end: Option<EpochEndOffset>,
+    log_end: LogEnd,
+) -> LogEnd {
+    let point = match local_end {
+        _ if mutants::is_selected(Mutant::TruncateToWrongEpoch) => leader_end.end,
+        Some(local_end) if local_end.epoch == leader_end.epoch => local_end.end.min(leader_end.end),
+        Some(local_end) => local_end.end,
+        None => leader_end.end,
     };
     let point = point.min(log_end.0);
     if mutants::is_selected(Mutant::TruncateOneTooFew) {

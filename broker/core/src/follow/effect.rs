@@ -27,7 +27,7 @@ pub enum Effect {
         stream: StreamId,
     },
     /// The cluster's id is known now; the first word of the first stream.
-    ClusterKnown(String),
+    ClusterIdLearned(String),
     /// Act on a newer image.
     Publish {
         /// The one published before; empty at first.
@@ -38,26 +38,26 @@ pub enum Effect {
     /// Every lane has applied everything below: heartbeats may say so (R1.11).
     Applied(MetadataOffset),
     /// The active controller, as the followed one knows it, is another.
-    ActiveIs(ControllerId),
+    ActiveController(ControllerId),
     /// It has taken over from one that was known: the session may still be with that one.
-    ActiveChanged(ControllerId),
+    ActiveControllerChanged(ControllerId),
     /// The history that this broker acted on is not the cluster's: a human must look.
     LineageDiffers {
         /// What was held.
-        held: SnapshotHeader,
+        current: SnapshotHeader,
     },
     /// This broker cannot go on.
-    Stop(Fault),
+    Stop(LoaderFault),
 }
 
 /// Why following cannot go on.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum LoaderFault {
     /// A controller of another cluster answered.
-    #[error("cluster {given} answered, this broker belongs to {held}")]
-    OtherCluster {
+    #[error("cluster {given} answered, this broker belongs to {expected}")]
+    ClusterIdMismatch {
         /// Ours.
-        held: String,
+        expected: String,
         /// Theirs.
         given: String,
     },

@@ -20,20 +20,20 @@ pub enum Lineage {
 
 /// A piece of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Piece {
+pub struct SnapshotChunk {
     /// What the whole stands for.
     pub header: SnapshotHeader,
     /// Records in dump order.
     pub records: Vec<Record>,
     /// Whether more follow.
-    pub place: Place,
+    pub position: ChunkPosition,
 }
 
 /// Where a piece stands in its snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum ChunkPosition {
     /// More follow.
-    Inner,
+    Intermediate,
     /// It is the last.
     Last,
 }
@@ -55,7 +55,7 @@ pub enum Event {
         /// Which stream.
         stream: StreamId,
         /// The piece.
-        piece: Piece,
+        chunk: SnapshotChunk,
     },
     /// A committed batch.
     Batch {

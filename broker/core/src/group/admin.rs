@@ -2,18 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use super::classic::{Group, Member, State};
-use super::names::{Key, ReplyId};
+use super::classic::{ClassicGroup, ClassicGroupMember, GroupState};
+use super::names::{OffsetKey, ReplyId};
 use super::refusal::Refusal;
-use super::reply::{Described, DescribedMember, Listed, Reply};
+use super::reply::{DescribedMember, GroupDescription, GroupListing, Reply};
 use super::tombstones;
-use super::work::Work;
+use super::work::GroupContext;
 
-impl Group {
+impl ClassicGroup {
     /// What it is. Members' own words and the protocol are shown while it is stable.
-    pub(super) fn described(&self) -> Described {
-        let stable = self.protocol.as_ref().filter(|_| self.state == State::Stable);
-        let member = |member: &Member| DescribedMember {
+    pub(super) fn describe(&self) -> GroupDescription {
+        let stable = self
+            .protocol
+            .as_ref()
+            .filter(|_| self.state == GroupState::Stable);
+        let member = |member: &ClassicGroupMember| DescribedMember {
             member: member.id.clone(),
             instance: member.instance.clone(),
             client: member.client.clone(),
@@ -22,7 +25,7 @@ impl Group {
                 .unwrap_or_default(),
             assignment: member.assignment.clone(),
         };
-        Described {
+        GroupDescription {
             state: self.state,
             protocol_type: self.protocol_type.clone(),
             protocol: stable.cloned().unwrap_or_default(),
@@ -31,8 +34,8 @@ impl Group {
     }
 
     /// Its line in a list.
-    pub(super) fn listed(&self) -> Listed {
-        Listed {
+    pub(super) fn listing(&self) -> GroupListing {
+        GroupListing {
             group: self.id.clone(),
             protocol_type: self.protocol_type.clone(),
             state: self.state,
@@ -40,23 +43,25 @@ impl Group {
     }
 
     /// Writes that the group is no more, offsets first.
-    pub(super) fn delete(&mut self, work: &mut Work<'_>, to: ReplyId) {
-        if self.state != State::Empty {
-            work.reply(to, Reply::Delete(Err(Refusal::NonEmptyGroup)));
+    pub(super) fn delete(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId) {
+        if self.state != GroupState::Empty {
+            ctx.reply(to, Reply::Delete(Err(Refusal::NonEmptyGroup)));
             return;
         }
         let keys = self.offsets.keys();
         let offsets = keys.map(|(topic, partition)| (self.id.clone(), topic.clone(), *partition));
-        let offsets: BTreeSet<Key> = offsets.chain(work.staged.of(&self.id).cloned()).collect();
-        let group = tombstones::of_group(self.id.clone());
+        let offsets: BTreeSet<OffsetKey> = offsets
+            .chain(ctx.txn_offsets.keys_for_group(&self.id).cloned())
+            .collect();
+        let group = tombstones::for_group(self.id.clone());
         tombstones::append(
-            work,
+            ctx,
             offsets
                 .into_iter()
-                .map(tombstones::of_offset)
+                .map(tombstones::for_offset)
                 .chain([group])
                 .collect(),
         );
-        work.reply_when_written(to, Reply::Delete(Ok(())));
+        ctx.reply_when_written(to, Reply::Delete(Ok(())));
     }
 }

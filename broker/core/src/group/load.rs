@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use ids::{ProducerId, TopicId, Uuid};
 use metadata::image::Image;
 
-use super::classic::{Group, Member, State};
+use super::classic::{ClassicGroup, ClassicGroupMember, GroupState};
 use super::expiry;
-use super::names::{GroupId, Key, MemberId, Stamp};
+use super::names::{GroupId, MemberId, Now, OffsetKey};
 use super::record::{GroupValue, MemberValue, OffsetValue, Record};
-use super::request::{Client, Protocol};
+use super::request::{ClientInfo, Protocol};
 use super::shard::Shard;
-use super::work::Transactional;
+use super::work::TxnWrite;
 use crate::mutants::{Mutant, is_selected};
-use crate::transaction::Decision;
+use crate::transaction::TxnResult;
 
 impl Shard {
     /// Takes in a record from the log, before anybody is served. Records come in the order of the log. Compaction leaves
@@ -26,13 +26,13 @@ impl Shard {
                 let kept = self
                     .groups
                     .get_mut(&group)
-                    .map(|held| std::mem::take(&mut held.offsets));
+                    .map(|current| std::mem::take(&mut current.offsets));
                 self.groups.remove(&group);
-                let has_staged = self.around.staged.of(&group).next().is_some();
-                if let Some(offsets) = kept.filter(|offsets| has_staged || !offsets.is_empty()) {
-                    let mut simple = Group::new(group.clone(), 0);
+                let has_txn_offsets = self.services.txn_offsets.keys_for_group(&group).next().is_some();
+                if let Some(offsets) = kept.filter(|offsets| has_txn_offsets || !offsets.is_empty()) {
+                    let mut simple = ClassicGroup::new(group.clone(), 0);
                     simple.offsets = offsets;
-                    simple.is_written = true;
+                    simple.is_persisted = true;
                     self.groups.insert(group, simple);
                 }
             }
@@ -40,25 +40,25 @@ impl Shard {
                 group,
                 value: Some(value),
             } => {
-                let offsets = self.groups.remove(&group).map(|held| held.offsets);
-                let restored = restored(group.clone(), value, offsets.unwrap_or_default());
+                let offsets = self.groups.remove(&group).map(|current| current.offsets);
+                let restored = group_from_record(group.clone(), value, offsets.unwrap_or_default());
                 self.groups.insert(group, restored);
             }
         }
     }
 
     /// Takes in a record of a transaction from the log.
-    pub fn replay_staged(&mut self, producer: ProducerId, record: Record) {
-        self.stage(producer, record, 0);
+    pub fn replay_txn_offset(&mut self, producer: ProducerId, record: Record) {
+        self.add_txn_offset(producer, record, 0);
     }
 
     /// Takes in a marker.
-    pub fn replay_marker(&mut self, producer: ProducerId, mut decision: Decision) {
+    pub fn replay_marker(&mut self, producer: ProducerId, mut txn_result: TxnResult) {
         if is_selected(Mutant::AbortedOffsetsCount) {
-            decision = Decision::Commit;
+            txn_result = TxnResult::Commit;
         }
-        for ((group, topic, partition), value) in self.around.staged.end(producer, decision) {
-            self.written_group(group, value.committed_ms)
+        for ((group, topic, partition), value) in self.services.txn_offsets.complete(producer, txn_result) {
+            self.get_or_create_persisted_group(group, value.commit_timestamp_ms)
                 .offsets
                 .insert((topic, partition), value);
         }
@@ -66,20 +66,20 @@ impl Shard {
 
     /// Everything is read, and the leader begins to serve: members have a whole session to come back (G-24). Nothing
     /// expires at once either, for no record tells of those who were just joining.
-    pub fn begin(&mut self, at: Stamp) {
+    pub fn on_loaded(&mut self, at: Now) {
         let mut out = Vec::new();
-        let mut work = self.around.work(&mut out, at);
+        let mut ctx = self.services.context(&mut out, at);
         for group in self.groups.values() {
             for member in group.members.keys() {
-                group.heard(&mut work, member);
+                group.reschedule_heartbeat(&mut ctx, member);
             }
         }
-        expiry::look_later(&mut work);
+        expiry::schedule_expiration(&mut ctx);
     }
 
     /// An offset with an end of its own is written without the id of its topic (G-48). It gets that of the topic which has
     /// the name, or one that no topic has, so that it goes with its topic like any other (G-56).
-    pub(crate) fn identify_topics(&mut self, image: &Image) {
+    pub(crate) fn resolve_topic_ids(&mut self, image: &Image) {
         for ((name, _), value) in self.groups.values_mut().flat_map(|group| &mut group.offsets) {
             value.topic.get_or_insert_with(|| {
                 let named = image.topic_by_name(name.as_str());
@@ -89,37 +89,45 @@ impl Shard {
     }
 
     /// A write of this shard is committed.
-    pub(super) fn all_committed(&mut self, records: Vec<Record>, part: Option<Transactional>, at: Stamp) {
-        match part {
-            None => records.into_iter().for_each(|record| self.committed(record, at)),
-            Some(Transactional::Offsets(staging)) => {
+    pub(super) fn apply_committed_write(
+        &mut self,
+        records: Vec<Record>,
+        txn_write: Option<TxnWrite>,
+        at: Now,
+    ) {
+        match txn_write {
+            None => records
+                .into_iter()
+                .for_each(|record| self.apply_committed(record, at)),
+            Some(TxnWrite::Offsets(txn_commit)) => {
                 for record in records {
-                    self.stage(staging.producer.id, record, at.wall_ms);
+                    self.add_txn_offset(txn_commit.producer.id, record, at.wall_ms);
                 }
             }
-            Some(Transactional::Marker(marker)) => self.replay_marker(marker.producer.id, marker.decision),
+            Some(TxnWrite::Marker(marker)) => self.replay_marker(marker.producer.id, marker.txn_result),
         }
     }
 
     /// What a record says of membership is known already.
-    fn committed(&mut self, record: Record, at: Stamp) {
+    fn apply_committed(&mut self, record: Record, at: Now) {
         match record {
             Record::Offset { .. } => self.replay_offset(record, at.wall_ms),
             Record::Group {
                 group,
                 value: Some(_),
             } => {
-                if let Some(held) = self.groups.get_mut(&group) {
-                    held.is_written = true;
+                if let Some(current) = self.groups.get_mut(&group) {
+                    current.is_persisted = true;
                 }
             }
             Record::Group { group, value: None } => {
-                let Some(held) = self.groups.get_mut(&group) else {
+                let Some(current) = self.groups.get_mut(&group) else {
                     return;
                 };
                 // Somebody may have joined since, or come with offsets.
-                held.is_written = !held.offsets.is_empty() || self.around.staged.of(&group).next().is_some();
-                if held.state == State::Empty && !held.is_written {
+                current.is_persisted = !current.offsets.is_empty()
+                    || self.services.txn_offsets.keys_for_group(&group).next().is_some();
+                if current.state == GroupState::Empty && !current.is_persisted {
                     self.groups.remove(&group);
                 }
             }
@@ -127,40 +135,40 @@ impl Shard {
     }
 
     fn replay_offset(&mut self, record: Record, wall_ms: i64) {
-        match offset_of(record) {
+        match into_offset_entry(record) {
             Some((key, Some(value))) => {
-                self.around.staged.outdate(&key);
-                self.written_group(key.0, wall_ms)
+                self.services.txn_offsets.supersede(&key);
+                self.get_or_create_persisted_group(key.0, wall_ms)
                     .offsets
                     .insert((key.1, key.2), value);
             }
             Some((key, None)) => {
-                self.around.staged.forget(&key);
-                if let Some(held) = self.groups.get_mut(&key.0) {
-                    held.offsets.remove(&(key.1, key.2));
+                self.services.txn_offsets.remove(&key);
+                if let Some(current) = self.groups.get_mut(&key.0) {
+                    current.offsets.remove(&(key.1, key.2));
                 }
             }
             None => {}
         }
     }
 
-    fn stage(&mut self, producer: ProducerId, record: Record, wall_ms: i64) {
-        if let Some((key, Some(value))) = offset_of(record) {
-            self.written_group(key.0.clone(), wall_ms);
-            self.around.staged.stage(producer, key, value);
+    fn add_txn_offset(&mut self, producer: ProducerId, record: Record, wall_ms: i64) {
+        if let Some((key, Some(value))) = into_offset_entry(record) {
+            self.get_or_create_persisted_group(key.0.clone(), wall_ms);
+            self.services.txn_offsets.insert(producer, key, value);
         }
     }
 
     /// A group of which something is in the log; a simple one if that is all.
-    fn written_group(&mut self, group: GroupId, wall_ms: i64) -> &mut Group {
-        let held = self.groups.entry(group.clone());
-        let held = held.or_insert_with(|| Group::new(group, wall_ms));
-        held.is_written = true;
-        held
+    fn get_or_create_persisted_group(&mut self, group: GroupId, wall_ms: i64) -> &mut ClassicGroup {
+        let current = self.groups.entry(group.clone());
+        let current = current.or_insert_with(|| ClassicGroup::new(group, wall_ms));
+        current.is_persisted = true;
+        current
     }
 }
 
-fn offset_of(record: Record) -> Option<(Key, Option<OffsetValue>)> {
+fn into_offset_entry(record: Record) -> Option<(OffsetKey, Option<OffsetValue>)> {
     match record {
         Record::Offset {
             group,
@@ -172,44 +180,46 @@ fn offset_of(record: Record) -> Option<(Key, Option<OffsetValue>)> {
     }
 }
 
-fn restored(
+fn group_from_record(
     id: GroupId,
     value: GroupValue,
     offsets: BTreeMap<(super::TopicName, i32), OffsetValue>,
-) -> Group {
-    let mut group = Group::new(id, value.since_ms.unwrap_or(0));
+) -> ClassicGroup {
+    let mut group = ClassicGroup::new(id, value.state_timestamp_ms.unwrap_or(0));
     group.state = if value.members.is_empty() {
-        State::Empty
+        GroupState::Empty
     } else {
-        State::Stable
+        GroupState::Stable
     };
     let protocol = value.protocol.clone().unwrap_or_default();
     for member in value.members {
         if let Some(instance) = &member.instance {
-            group.instances.insert(instance.clone(), member.member.clone());
+            group
+                .static_members
+                .insert(instance.clone(), member.member.clone());
         }
         group
             .members
-            .insert(member.member.clone(), restored_member(member, &protocol));
+            .insert(member.member.clone(), member_from_record(member, &protocol));
     }
     group.protocol_type = value.protocol_type;
     group.protocol = value.protocol;
     group.generation = value.generation;
-    let is_here = |leader: &MemberId| group.members.contains_key(leader);
+    let is_member = |leader: &MemberId| group.members.contains_key(leader);
     group.leader = value
         .leader
-        .filter(is_here)
+        .filter(is_member)
         .or_else(|| group.members.keys().next().cloned());
-    group.is_written = true;
+    group.is_persisted = true;
     group.offsets = offsets;
     group
 }
 
-fn restored_member(value: MemberValue, protocol: &str) -> Member {
-    Member {
+fn member_from_record(value: MemberValue, protocol: &str) -> ClassicGroupMember {
+    ClassicGroupMember {
         id: value.member,
         instance: value.instance,
-        client: Client {
+        client: ClientInfo {
             id: value.client_id,
             host: value.client_host,
         },
@@ -221,8 +231,8 @@ fn restored_member(value: MemberValue, protocol: &str) -> Member {
             metadata: value.subscription,
         }],
         assignment: value.assignment,
-        joining: None,
-        syncing: None,
+        awaiting_join: None,
+        awaiting_sync: None,
         is_new: false,
     }
 }

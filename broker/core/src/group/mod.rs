@@ -30,16 +30,17 @@ pub(crate) mod tests;
 mod tombstones;
 mod work;
 
-pub use classic::State;
+pub use classic::GroupState;
 pub use names::{Generation, GroupId, InstanceId, MemberId, TopicName};
 pub use record::{GroupValue, MemberValue, OffsetValue, Record};
 pub use refusal::Refusal;
 pub use reply::{
-    Described, DescribedMember, FetchedTopic, Joined, JoinedMember, Listed, NotJoined, Reply, Synced,
+    DescribedMember, FetchedTopic, GroupDescription, GroupListing, JoinGroupError, JoinGroupResult,
+    JoinedMember, Reply, SyncGroupResult,
 };
 pub use request::{
-    Client, Commit, CommittedOffset, Fetch, FetchTopic, Heartbeat, Join, JoinAbilities, Leave, Protocol,
-    Request, Stability, Staging, Sync,
+    ClientInfo, CommittedOffset, GroupHeartbeat, JoinCapabilities, JoinGroup, LeaveGroup, OffsetCommit,
+    OffsetFetch, OffsetFetchTopic, OffsetStability, Protocol, Request, SyncGroup, TxnCommit,
 };
 pub use shard::Shard;
-pub use work::{Effect, Event, Expired, Settings, Transactional};
+pub use work::{Effect, Event, ExpiredOffsets, Settings, TxnWrite};

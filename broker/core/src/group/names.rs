@@ -2,7 +2,7 @@
 
 pub use crate::shard::TopicName;
 use crate::shard::name;
-pub(super) use crate::shard::{ReplyId, Stamp, WriteId};
+pub(super) use crate::shard::{Now, ReplyId, WriteId};
 
 name!(
     /// A group's name. The empty one is a group like any other for those who only commit (G-43).
@@ -18,7 +18,7 @@ name!(
 );
 
 /// What an offset is written under.
-pub(super) type Key = (GroupId, TopicName, i32);
+pub(super) type OffsetKey = (GroupId, TopicName, i32);
 
 /// How often a group has agreed on its members and who leads them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -39,6 +39,7 @@ impl Record {
 
 /// A classic group at the end of a rebalance, or without members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "GroupMetadataValue")]
 pub struct GroupValue {
     /// What kind of clients; empty while there was none.
     pub protocol_type: String,
@@ -49,7 +50,7 @@ pub struct GroupValue {
     /// Who leads.
     pub leader: Option<MemberId>,
     /// Since when it is in this state, in ms since 1970.
-    pub since_ms: Option<i64>,
+    pub state_timestamp_ms: Option<i64>,
     /// Who belongs to it.
     pub members: Vec<MemberValue>,
 }
@@ -77,6 +78,8 @@ pub struct MemberValue {
 
 /// A committed offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "OffsetAndMetadata")]
+#[doc(alias = "OffsetCommitValue")]
 pub struct OffsetValue {
     /// The next record to be read.
     pub offset: i64,
@@ -85,9 +88,9 @@ pub struct OffsetValue {
     /// The client's own words.
     pub metadata: String,
     /// When it was committed, in ms since 1970.
-    pub committed_ms: i64,
+    pub commit_timestamp_ms: i64,
     /// When it shall go, where the client said so, in ms since 1970.
-    pub expires_ms: Option<i64>,
+    pub expire_timestamp_ms: Option<i64>,
     /// The topic, so that another one of its name does not inherit it.
     pub topic: Option<TopicId>,
 }

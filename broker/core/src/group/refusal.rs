@@ -1,6 +1,6 @@
 //! Why a shard refuses.
 
-use crate::shard::Unwritten;
+use crate::shard::WriteError;
 
 /// Why a shard does not do what it is asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
@@ -28,7 +28,7 @@ pub enum Refusal {
     InconsistentProtocol,
     /// `group.max.size` (G-11).
     #[error("the group is full")]
-    GroupFull,
+    GroupMaxSizeReached,
     /// Join again with the id that comes with this (G-8).
     #[error("join with the id that is given")]
     MemberIdRequired,
@@ -40,11 +40,11 @@ pub enum Refusal {
     NonEmptyGroup,
     /// A member reads the topic (G-53).
     #[error("the group reads the topic")]
-    Subscribed,
+    SubscribedToTopic,
     /// `offset.metadata.max.bytes` (G-47).
     #[error("the metadata is too long")]
     MetadataTooLarge,
     /// What follows from it was not written (G-2).
     #[error(transparent)]
-    Unwritten(Unwritten),
+    WriteFailed(WriteError),
 }

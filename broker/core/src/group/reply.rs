@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use super::classic::State;
+use super::classic::GroupState;
 use super::names::{Generation, GroupId, InstanceId, MemberId, TopicName};
 use super::record::OffsetValue;
 use super::refusal::Refusal;
-use super::request::Client;
+use super::request::ClientInfo;
 
 /// A topic's committed offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub struct FetchedTopic {
 
 /// A member of the next generation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Joined {
+pub struct JoinGroupResult {
     /// The generation.
     pub generation: Generation,
     /// What kind of clients.
@@ -53,16 +53,16 @@ pub struct JoinedMember {
 
 /// Not a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NotJoined {
+pub struct JoinGroupError {
     /// Why.
-    pub why: Refusal,
+    pub reason: Refusal,
     /// The id that the answer carries.
     pub member: MemberId,
 }
 
 /// A member's part.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Synced {
+pub struct SyncGroupResult {
     /// What kind of clients.
     pub protocol_type: String,
     /// The protocol.
@@ -73,9 +73,9 @@ pub struct Synced {
 
 /// A group as administrators see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Described {
+pub struct GroupDescription {
     /// Its state.
-    pub state: State,
+    pub state: GroupState,
     /// What kind of clients.
     pub protocol_type: String,
     /// The protocol, while it is stable.
@@ -92,7 +92,7 @@ pub struct DescribedMember {
     /// Its own name.
     pub instance: Option<InstanceId>,
     /// Its client.
-    pub client: Client,
+    pub client: ClientInfo,
     /// What it says of itself, while the group is stable.
     pub metadata: Bytes,
     /// What it was given.
@@ -101,22 +101,22 @@ pub struct DescribedMember {
 
 /// A group in a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listed {
+pub struct GroupListing {
     /// Its name.
     pub group: GroupId,
     /// What kind of clients.
     pub protocol_type: String,
     /// Its state.
-    pub state: State,
+    pub state: GroupState,
 }
 
 /// What a shard answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
     /// To a join.
-    Join(Result<Joined, NotJoined>),
+    Join(Result<JoinGroupResult, JoinGroupError>),
     /// To a sync.
-    Sync(Result<Synced, Refusal>),
+    Sync(Result<SyncGroupResult, Refusal>),
     /// To a heartbeat.
     Heartbeat(Result<(), Refusal>),
     /// To a leave: one result for each member, in their order.
@@ -124,13 +124,13 @@ pub enum Reply {
     /// To a commit: one result for each offset, in their order.
     Commit(Result<Vec<Result<(), Refusal>>, Refusal>),
     /// To a marker, when what it commits can be fetched (BC-106).
-    End(Result<(), Refusal>),
+    CompleteTxn(Result<(), Refusal>),
     /// To a fetch.
     Fetch(Vec<FetchedTopic>),
     /// To a description; nothing if there is no such group.
-    Describe(Option<Described>),
+    Describe(Option<GroupDescription>),
     /// To a list.
-    List(Vec<Listed>),
+    List(Vec<GroupListing>),
     /// To a deletion.
     Delete(Result<(), Refusal>),
     /// To a deletion of offsets: one result for each, in their order.
@@ -140,18 +140,18 @@ pub enum Reply {
 impl Reply {
     /// The same answer after what follows from it could not be written. What needs no write stays as it is.
     #[must_use]
-    pub(super) fn unwritten(self, why: Refusal) -> Self {
+    pub(super) fn with_write_error(self, reason: Refusal) -> Self {
         match self {
-            Self::Join(Ok(joined)) => Self::Join(Err(NotJoined {
-                why,
+            Self::Join(Ok(joined)) => Self::Join(Err(JoinGroupError {
+                reason,
                 member: joined.member,
             })),
-            Self::Sync(_) => Self::Sync(Err(why)),
-            Self::Leave(_) => Self::Leave(Err(why)),
-            Self::Commit(_) => Self::Commit(Err(why)),
-            Self::End(_) => Self::End(Err(why)),
-            Self::Delete(_) => Self::Delete(Err(why)),
-            Self::DeleteOffsets(_) => Self::DeleteOffsets(Err(why)),
+            Self::Sync(_) => Self::Sync(Err(reason)),
+            Self::Leave(_) => Self::Leave(Err(reason)),
+            Self::Commit(_) => Self::Commit(Err(reason)),
+            Self::CompleteTxn(_) => Self::CompleteTxn(Err(reason)),
+            Self::Delete(_) => Self::Delete(Err(reason)),
+            Self::DeleteOffsets(_) => Self::DeleteOffsets(Err(reason)),
             kept @ (Self::Join(Err(_))
             | Self::Heartbeat(_)
             | Self::Fetch(_)

@@ -7,27 +7,27 @@ use ids::TopicId;
 
 use super::names::{Generation, GroupId, InstanceId, MemberId, TopicName};
 use super::refusal::Refusal;
-use crate::transaction::{Guard, Marker, Producer};
+use crate::transaction::{ProducerIdAndEpoch, TxnMarker, VerificationToken};
 
 /// A question to a shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Become a member, or stay one in the next generation.
-    Join(Join),
+    Join(JoinGroup),
     /// Hand in, or fetch, the assignment of a generation.
-    Sync(Sync),
+    Sync(SyncGroup),
     /// Still there.
-    Heartbeat(Heartbeat),
+    Heartbeat(GroupHeartbeat),
     /// Leave for good.
-    Leave(Leave),
+    Leave(LeaveGroup),
     /// Remember offsets.
-    Commit(Commit),
+    Commit(OffsetCommit),
     /// Remember offsets if a transaction commits.
-    Stage(Staging, Commit),
+    TxnCommit(TxnCommit, OffsetCommit),
     /// A transaction ends.
-    End(Marker),
+    CompleteTxn(TxnMarker),
     /// Give offsets back.
-    Fetch(Fetch),
+    Fetch(OffsetFetch),
     /// What is this group?
     Describe(GroupId),
     /// Which groups are there?
@@ -49,7 +49,7 @@ pub struct Protocol {
 
 /// Who a client is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Client {
+pub struct ClientInfo {
     /// What it calls itself.
     pub id: String,
     /// Where it is.
@@ -58,16 +58,16 @@ pub struct Client {
 
 /// What JoinGroup versions differ in.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct JoinAbilities {
+pub struct JoinCapabilities {
     /// A newcomer is told its id first and joins with it then (from 4 on, KIP-394).
-    pub joins_in_two_steps: bool,
+    pub requires_known_member_id: bool,
     /// A leader can be told that nothing is to be assigned (from 9 on).
-    pub can_skip_assignment: bool,
+    pub supports_skip_assignment: bool,
 }
 
 /// JoinGroup.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Join {
+pub struct JoinGroup {
     /// Which group.
     pub group: GroupId,
     /// Who; empty for a newcomer.
@@ -75,7 +75,7 @@ pub struct Join {
     /// Its own name, if it is static.
     pub instance: Option<InstanceId>,
     /// Its client.
-    pub client: Client,
+    pub client: ClientInfo,
     /// How long it may be silent, in ms as the client said.
     pub session_timeout_ms: i32,
     /// How long a rebalance may wait for it, in ms as the client said; not checked (G-6).
@@ -85,14 +85,14 @@ pub struct Join {
     /// What it can do, best first.
     pub protocols: Vec<Protocol>,
     /// What its version can do.
-    pub abilities: JoinAbilities,
+    pub capabilities: JoinCapabilities,
     /// A text that no other newcomer gets, for its id.
-    pub unique: String,
+    pub member_id_suffix: String,
 }
 
 /// SyncGroup.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sync {
+pub struct SyncGroup {
     /// Which group.
     pub group: GroupId,
     /// Who.
@@ -111,7 +111,7 @@ pub struct Sync {
 
 /// Heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Heartbeat {
+pub struct GroupHeartbeat {
     /// Which group.
     pub group: GroupId,
     /// Who.
@@ -124,7 +124,7 @@ pub struct Heartbeat {
 
 /// LeaveGroup.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Leave {
+pub struct LeaveGroup {
     /// Which group.
     pub group: GroupId,
     /// Who; a static one may be named by its own name alone.
@@ -133,7 +133,7 @@ pub struct Leave {
 
 /// OffsetCommit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Commit {
+pub struct OffsetCommit {
     /// Which group.
     pub group: GroupId,
     /// Who; empty outside of a group.
@@ -143,7 +143,7 @@ pub struct Commit {
     /// In which generation; below 0 outside of a group.
     pub generation: Generation,
     /// What is refused where there is no such group: a version's own code (G-44).
-    pub stranger: Refusal,
+    pub unknown_group_error: Refusal,
     /// How long the offsets shall be kept, where the client says so.
     pub retention: Option<Duration>,
     /// What to remember.
@@ -152,11 +152,11 @@ pub struct Commit {
 
 /// The transaction of a TxnOffsetCommit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Staging {
+pub struct TxnCommit {
     /// Whose.
-    pub producer: Producer,
+    pub producer: ProducerIdAndEpoch,
     /// None where nobody verifies (T-20).
-    pub guard: Option<Guard>,
+    pub guard: Option<VerificationToken>,
 }
 
 /// One offset of a commit.
@@ -178,27 +178,27 @@ pub struct CommittedOffset {
 
 /// What a fetch of offsets may see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stability {
+pub enum OffsetStability {
     /// What is committed now.
     Any,
     /// The same, after everything that is being written, and not what an open transaction may still change (G-2, G-51).
-    AfterPendingWrites,
+    RequireStable,
 }
 
 /// OffsetFetch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fetch {
+pub struct OffsetFetch {
     /// Which group.
     pub group: GroupId,
     /// Of what; everything if nothing is said.
-    pub topics: Option<Vec<FetchTopic>>,
+    pub topics: Option<Vec<OffsetFetchTopic>>,
     /// What it may see.
-    pub stability: Stability,
+    pub stability: OffsetStability,
 }
 
 /// A topic whose offsets are asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FetchTopic {
+pub struct OffsetFetchTopic {
     /// Its name.
     pub name: TopicName,
     /// The topic that has this name now.

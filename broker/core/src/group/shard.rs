@@ -5,21 +5,26 @@ use std::time::Duration;
 
 use ids::{Moment, TopicId};
 
-use super::classic::{Group, without_repetitions};
-use super::names::{GroupId, ReplyId, Stamp, WriteId};
+use super::classic::{ClassicGroup, dedup_protocols};
+use super::names::{GroupId, Now, ReplyId, WriteId};
 use super::refusal::Refusal;
 use super::reply::Reply;
-use super::request::{Commit, Fetch, Join, Request, Stability, Staging};
-use super::staged::Staged;
-use super::work::{Around, Effect, Event, Settings, Then, Timer, Transactional, Write, Writes};
+use super::request::{JoinGroup, OffsetCommit, OffsetFetch, OffsetStability, Request, TxnCommit};
+use super::staged::PendingTxnOffsets;
+use super::work::{
+    AfterWrite, Effect, Event, PendingWrite, PendingWrites, Settings, ShardServices, Timer, TxnWrite,
+};
 use super::{commit, expiry};
-use crate::shard::{Outcome, Timers, Unwritten};
+use crate::shard::{Timers, WriteError, WriteOutcome};
 
 /// The groups of one partition of `__consumer_offsets`, on the broker that leads it.
 #[derive(Clone, Debug)]
+#[doc(alias = "GroupCoordinatorShard")]
+#[doc(alias = "GroupMetadataManager")]
+#[doc(alias = "OffsetMetadataManager")]
 pub struct Shard {
-    pub(super) groups: BTreeMap<GroupId, Group>,
-    pub(super) around: Around,
+    pub(super) groups: BTreeMap<GroupId, ClassicGroup>,
+    pub(super) services: ShardServices,
 }
 
 impl Shard {
@@ -28,25 +33,25 @@ impl Shard {
     pub fn new(settings: Settings) -> Self {
         Self {
             groups: BTreeMap::new(),
-            around: Around {
+            services: ShardServices {
                 settings,
                 timers: Timers::default(),
-                staged: Staged::default(),
-                writes: Writes::default(),
+                txn_offsets: PendingTxnOffsets::default(),
+                writes: PendingWrites::default(),
             },
         }
     }
 
     /// Takes an event in, and says what must be done.
     #[must_use]
-    pub fn step(&mut self, event: Event, at: Stamp) -> Vec<Effect> {
+    pub fn step(&mut self, event: Event, at: Now) -> Vec<Effect> {
         let mut out = Vec::new();
         match event {
-            Event::Asked(to, request) => self.ask(&mut out, at, to, request),
-            Event::Written(write, outcome) => self.written(&mut out, at, write, outcome),
-            Event::TopicsDeleted(gone) => {
-                let mut work = self.around.work(&mut out, at);
-                commit::forget_topics(&mut work, self.groups.values(), &gone);
+            Event::Request(to, request) => self.handle_request(&mut out, at, to, request),
+            Event::WriteCompleted(write, outcome) => self.on_write_completed(&mut out, at, write, outcome),
+            Event::TopicsDeleted(removed) => {
+                let mut ctx = self.services.context(&mut out, at);
+                commit::delete_topic_offsets(&mut ctx, self.groups.values(), &removed);
             }
             Event::Tick => self.tick(&mut out, at),
         }
@@ -56,20 +61,23 @@ impl Shard {
     /// When [`Event::Tick`] is due.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
-        self.around.timers.next()
+        self.services.timers.next_deadline()
     }
 
     /// The shell did not run for so long: that time was nobody's silence.
-    pub fn excuse(&mut self, pause: Duration) {
-        self.around.timers.postpone(pause);
+    pub fn postpone_timers(&mut self, pause: Duration) {
+        self.services.timers.postpone(pause);
     }
 
     /// The topics that offsets are held for.
     #[must_use]
     pub fn topics(&self) -> BTreeSet<TopicId> {
         let offsets = self.groups.values().flat_map(|group| group.offsets.values());
-        let staged = self.around.staged.newest().filter_map(|(_, value)| value);
-        offsets.chain(staged).filter_map(|offset| offset.topic).collect()
+        let pending_offsets = self.services.txn_offsets.latest().filter_map(|(_, value)| value);
+        offsets
+            .chain(pending_offsets)
+            .filter_map(|offset| offset.topic)
+            .collect()
     }
 
     /// How many groups there are.
@@ -78,266 +86,273 @@ impl Shard {
         self.groups.len()
     }
 
-    fn ask(&mut self, out: &mut Vec<Effect>, at: Stamp, to: ReplyId, request: Request) {
-        let mut work = self.around.work(out, at);
+    fn handle_request(&mut self, out: &mut Vec<Effect>, at: Now, to: ReplyId, request: Request) {
+        let mut ctx = self.services.context(out, at);
         match request {
             Request::Join(join) => self.join(out, at, to, join),
-            Request::Sync(sync) => match find(&mut self.groups, &sync.group) {
-                Ok(group) => group.sync(&mut work, to, sync),
-                Err(why) => work.reply(to, Reply::Sync(Err(why))),
+            Request::Sync(sync) => match find_group(&mut self.groups, &sync.group) {
+                Ok(group) => group.sync(&mut ctx, to, sync),
+                Err(reason) => ctx.reply(to, Reply::Sync(Err(reason))),
             },
             Request::Heartbeat(heartbeat) => {
-                let result = find(&mut self.groups, &heartbeat.group)
-                    .and_then(|group| group.heartbeat(&mut work, &heartbeat));
-                work.reply(to, Reply::Heartbeat(result));
+                let result = find_group(&mut self.groups, &heartbeat.group)
+                    .and_then(|group| group.heartbeat(&mut ctx, &heartbeat));
+                ctx.reply(to, Reply::Heartbeat(result));
             }
-            Request::Leave(leave) => match find(&mut self.groups, &leave.group) {
-                Ok(group) => group.leave(&mut work, to, &leave),
+            Request::Leave(leave) => match find_group(&mut self.groups, &leave.group) {
+                Ok(group) => group.leave(&mut ctx, to, &leave),
                 Err(Refusal::UnknownMember) => {
                     let unknown = leave.members.iter().map(|_| Err(Refusal::UnknownMember));
-                    work.reply(to, Reply::Leave(Ok(unknown.collect())));
+                    ctx.reply(to, Reply::Leave(Ok(unknown.collect())));
                 }
-                Err(why) => work.reply(to, Reply::Leave(Err(why))),
+                Err(reason) => ctx.reply(to, Reply::Leave(Err(reason))),
             },
             Request::Commit(commit) => self.commit(out, at, to, commit, None),
-            Request::Stage(staging, commit) => self.commit(out, at, to, commit, Some(staging)),
-            Request::End(marker) => {
-                work.append_as_leader(Some(Transactional::Marker(marker)), Vec::new(), Then::Rest);
-                work.reply_when_written(to, Reply::End(Ok(())));
+            Request::TxnCommit(txn_commit, commit) => self.commit(out, at, to, commit, Some(txn_commit)),
+            Request::CompleteTxn(marker) => {
+                ctx.append_as_leader(Some(TxnWrite::Marker(marker)), Vec::new(), AfterWrite::Nothing);
+                ctx.reply_when_written(to, Reply::CompleteTxn(Ok(())));
             }
             Request::Fetch(fetch) => self.fetch(out, to, fetch),
             Request::Describe(group) => {
-                let group = self.groups.get(&group).filter(|group| group.is_written);
-                work.reply(to, Reply::Describe(group.map(Group::described)));
+                let group = self.groups.get(&group).filter(|group| group.is_persisted);
+                ctx.reply(to, Reply::Describe(group.map(ClassicGroup::describe)));
             }
             Request::List => {
-                let written = self.groups.values().filter(|group| group.is_written);
-                work.reply(to, Reply::List(written.map(Group::listed).collect()));
+                let written = self.groups.values().filter(|group| group.is_persisted);
+                ctx.reply(to, Reply::List(written.map(ClassicGroup::listing).collect()));
             }
             Request::Delete(name) => match self.groups.get_mut(&name) {
-                Some(group) => group.delete(&mut work, to),
-                None => work.reply(to, Reply::Delete(Err(Refusal::GroupNotFound))),
+                Some(group) => group.delete(&mut ctx, to),
+                None => ctx.reply(to, Reply::Delete(Err(Refusal::GroupNotFound))),
             },
             Request::DeleteOffsets(name, partitions) => {
                 let group = self.groups.get(&name).ok_or(Refusal::GroupNotFound);
-                let results = group.and_then(|group| commit::delete(&mut work, group, partitions));
-                work.reply_when_written(to, Reply::DeleteOffsets(results));
+                let results = group.and_then(|group| commit::delete(&mut ctx, group, partitions));
+                ctx.reply_when_written(to, Reply::DeleteOffsets(results));
             }
         }
     }
 
-    fn join(&mut self, out: &mut Vec<Effect>, at: Stamp, to: ReplyId, mut join: Join) {
-        let mut work = self.around.work(out, at);
-        if let Err(why) = check_join(work.settings, &join) {
-            return work.refuse_join(to, why, join.member);
+    fn join(&mut self, out: &mut Vec<Effect>, at: Now, to: ReplyId, mut join: JoinGroup) {
+        let mut ctx = self.services.context(out, at);
+        if let Err(reason) = validate_join(ctx.settings, &join) {
+            return ctx.reject_join(to, reason, join.member);
         }
         let name = join.group.clone();
         if !self.groups.contains_key(&name) && !join.member.is_empty() {
-            return work.refuse_join(to, Refusal::UnknownMember, join.member);
+            return ctx.reject_join(to, Refusal::UnknownMember, join.member);
         }
-        without_repetitions(&mut join.protocols);
+        dedup_protocols(&mut join.protocols);
         let group = self
             .groups
             .entry(name.clone())
-            .or_insert_with(|| Group::new(name.clone(), at.wall_ms));
-        let is_new = group.is_blank();
-        group.join(&mut work, to, join);
-        if group.is_blank() {
+            .or_insert_with(|| ClassicGroup::new(name.clone(), at.wall_ms));
+        let is_new = group.is_removable();
+        group.join(&mut ctx, to, join);
+        if group.is_removable() {
             self.groups.remove(&name);
-        } else if is_new && work.wrote.is_none() {
+        } else if is_new && ctx.last_write.is_none() {
             // Written at once, so that the group is there for everybody.
-            let record = group.first_record();
-            work.append(vec![record], Then::Begin(name));
+            let record = group.empty_group_record();
+            ctx.append(vec![record], AfterWrite::GroupCreated(name));
         }
     }
 
     fn commit(
         &mut self,
         out: &mut Vec<Effect>,
-        at: Stamp,
+        at: Now,
         to: ReplyId,
-        commit: Commit,
-        staging: Option<Staging>,
+        commit: OffsetCommit,
+        txn_commit: Option<TxnCommit>,
     ) {
-        let mut work = self.around.work(out, at);
-        let admitted = match self.groups.get(&commit.group) {
+        let mut ctx = self.services.context(out, at);
+        let validated = match self.groups.get(&commit.group) {
             // Outside of a group nobody has to be known (G-44).
             None if commit.generation.0 < 0 => Ok(()),
-            None => Err(commit.stranger),
-            Some(group) => group.admits_commit(&commit, staging),
+            None => Err(commit.unknown_group_error),
+            Some(group) => group.validate_offset_commit(&commit, txn_commit),
         };
-        if let Err(why) = admitted {
-            return work.reply(to, Reply::Commit(Err(why)));
+        if let Err(reason) = validated {
+            return ctx.reply(to, Reply::Commit(Err(reason)));
         }
         if let Some(group) = self.groups.get(&commit.group) {
-            group.heard(&mut work, &commit.member);
+            group.reschedule_heartbeat(&mut ctx, &commit.member);
         }
-        commit::commit(&mut work, to, commit, staging);
+        commit::commit(&mut ctx, to, commit, txn_commit);
     }
 
-    fn fetch(&mut self, out: &mut Vec<Effect>, to: ReplyId, fetch: Fetch) {
-        if fetch.stability == Stability::AfterPendingWrites
-            && let Some(last) = self.around.writes.queue.back_mut()
+    fn fetch(&mut self, out: &mut Vec<Effect>, to: ReplyId, fetch: OffsetFetch) {
+        if fetch.stability == OffsetStability::RequireStable
+            && let Some(last) = self.services.writes.queue.back_mut()
         {
-            last.followers.push((to, fetch));
+            last.deferred_fetches.push((to, fetch));
             return;
         }
         self.fetch_now(out, to, fetch);
     }
 
-    fn fetch_now(&self, out: &mut Vec<Effect>, to: ReplyId, fetch: Fetch) {
+    fn fetch_now(&self, out: &mut Vec<Effect>, to: ReplyId, fetch: OffsetFetch) {
         let group = self.groups.get(&fetch.group);
-        let reply = Reply::Fetch(commit::fetch(group, &self.around.staged, fetch));
+        let reply = Reply::Fetch(commit::fetch(group, &self.services.txn_offsets, fetch));
         out.push(Effect::Reply { to, reply });
     }
 
-    fn tick(&mut self, out: &mut Vec<Effect>, at: Stamp) {
-        while let Some(timer) = self.around.timers.due(at.now) {
-            let mut work = self.around.work(out, at);
+    fn tick(&mut self, out: &mut Vec<Effect>, at: Now) {
+        while let Some(timer) = self.services.timers.pop_due(at.now) {
+            let mut ctx = self.services.context(out, at);
             let (Timer::Session(name, _) | Timer::Join(name) | Timer::Sync(name)) = &timer else {
-                expiry::look(&mut work, self.groups.values());
+                expiry::expire_offsets(&mut ctx, self.groups.values());
                 continue;
             };
             let Some(group) = self.groups.get_mut(name) else {
                 continue;
             };
             match &timer {
-                Timer::Session(_, member) => group.session_is_over(&mut work, member),
-                Timer::Join(_) => group.join_time_is_over(&mut work),
-                Timer::Sync(_) => group.sync_time_is_over(&mut work),
+                Timer::Session(_, member) => group.on_session_timeout(&mut ctx, member),
+                Timer::Join(_) => group.on_join_timeout(&mut ctx),
+                Timer::Sync(_) => group.on_sync_timeout(&mut ctx),
                 Timer::Expiry => {}
             }
         }
     }
 
     /// Writes are settled in the order of the log, however their outcomes come in.
-    fn written(&mut self, out: &mut Vec<Effect>, at: Stamp, id: WriteId, outcome: Outcome) {
-        let Some(write) = self.around.writes.get(id) else {
+    fn on_write_completed(&mut self, out: &mut Vec<Effect>, at: Now, id: WriteId, outcome: WriteOutcome) {
+        let Some(write) = self.services.writes.get(id) else {
             return;
         };
-        if outcome == Outcome::Overdue {
+        if outcome == WriteOutcome::TimedOut {
             if write.outcome.is_none() {
-                self.give_up(out, at, id);
+                self.on_write_timeout(out, at, id);
             }
             return;
         }
         write.outcome = Some(outcome);
-        while let Some(Some(outcome)) = self.around.writes.queue.front().map(|write| write.outcome) {
-            let Some(write) = self.around.writes.queue.pop_front() else {
+        while let Some(Some(outcome)) = self.services.writes.queue.front().map(|write| write.outcome) {
+            let Some(write) = self.services.writes.queue.pop_front() else {
                 return;
             };
-            self.settle(out, at, write, outcome);
+            self.complete_write(out, at, write, outcome);
         }
     }
 
     /// Nobody waits for this write any longer; when it is committed it counts all the same.
-    fn give_up(&mut self, out: &mut Vec<Effect>, at: Stamp, id: WriteId) {
-        let Some(write) = self.around.writes.get(id) else {
+    fn on_write_timeout(&mut self, out: &mut Vec<Effect>, at: Now, id: WriteId) {
+        let Some(write) = self.services.writes.get(id) else {
             return;
         };
-        let why = Refusal::Unwritten(Unwritten::Unavailable);
-        let (then, replies) = (write.then.take(), std::mem::take(&mut write.replies));
-        refuse(out, replies, why);
-        if let Some(then) = then {
-            self.go_on(out, at, id, then, Err(why));
+        let reason = Refusal::WriteFailed(WriteError::NotEnoughReplicas);
+        let (after_write, replies) = (write.after_write.take(), std::mem::take(&mut write.replies));
+        fail_replies(out, replies, reason);
+        if let Some(after_write) = after_write {
+            self.run_after_write(out, at, id, after_write, Err(reason));
         }
     }
 
-    fn settle(&mut self, out: &mut Vec<Effect>, at: Stamp, write: Write, outcome: Outcome) {
+    fn complete_write(&mut self, out: &mut Vec<Effect>, at: Now, write: PendingWrite, outcome: WriteOutcome) {
         let result = match outcome {
-            Outcome::Committed => Ok(()),
-            Outcome::Refused(why) => Err(Refusal::Unwritten(why)),
-            Outcome::Overdue => Err(Refusal::Unwritten(Unwritten::Unavailable)),
+            WriteOutcome::Committed => Ok(()),
+            WriteOutcome::Failed(reason) => Err(Refusal::WriteFailed(reason)),
+            WriteOutcome::TimedOut => Err(Refusal::WriteFailed(WriteError::NotEnoughReplicas)),
         };
         match result {
             Ok(()) => {
-                self.all_committed(write.records, write.transactional, at);
+                self.apply_committed_write(write.records, write.transactional, at);
                 let replies = write.replies.into_iter();
                 out.extend(replies.map(|(to, reply)| Effect::Reply { to, reply }));
             }
-            Err(why) => refuse(out, write.replies, why),
+            Err(reason) => fail_replies(out, write.replies, reason),
         }
-        if let Some(then) = write.then {
-            self.go_on(out, at, write.id, then, result);
+        if let Some(after_write) = write.after_write {
+            self.run_after_write(out, at, write.id, after_write, result);
         }
-        for (to, fetch) in write.followers {
+        for (to, fetch) in write.deferred_fetches {
             self.fetch_now(out, to, fetch);
         }
     }
 
-    fn go_on(
+    fn run_after_write(
         &mut self,
         out: &mut Vec<Effect>,
-        at: Stamp,
+        at: Now,
         id: WriteId,
-        then: Then,
+        after_write: AfterWrite,
         result: Result<(), Refusal>,
     ) {
-        let mut work = self.around.work(out, at);
-        let name = match &then {
-            Then::Rest => return,
-            Then::More => {
+        let mut ctx = self.services.context(out, at);
+        let name = match &after_write {
+            AfterWrite::Nothing => return,
+            AfterWrite::Continue => {
                 // Whoever asked must not hear that all is done because the rest of it is.
-                if let (Err(why), Some(last)) = (result, work.writes.last_part(id)) {
-                    refuse(work.out, std::mem::take(&mut last.replies), why);
+                if let (Err(reason), Some(last)) = (result, ctx.writes.last_part(id)) {
+                    fail_replies(ctx.effects, std::mem::take(&mut last.replies), reason);
                 }
                 return;
             }
-            Then::Begin(group) | Then::Assign { group, .. } | Then::Replace { group, .. } => group.clone(),
+            AfterWrite::GroupCreated(group)
+            | AfterWrite::Assigned { group, .. }
+            | AfterWrite::StaticMemberReplaced { group, .. } => group.clone(),
         };
         let Some(group) = self.groups.get_mut(&name) else {
             return;
         };
-        match (then, result) {
-            (Then::Rest | Then::More, _) | (Then::Begin(_), Ok(())) => {}
-            (Then::Begin(_), Err(why)) => group.not_begun(&mut work, why),
+        match (after_write, result) {
+            (AfterWrite::Nothing | AfterWrite::Continue, _) | (AfterWrite::GroupCreated(_), Ok(())) => {}
+            (AfterWrite::GroupCreated(_), Err(reason)) => group.on_create_failed(&mut ctx, reason),
             (
-                Then::Assign {
+                AfterWrite::Assigned {
                     generation,
                     assignments,
                     ..
                 },
                 Ok(()),
-            ) => group.assigned(&mut work, generation, &assignments),
-            (Then::Assign { generation, .. }, Err(why)) => group.not_assigned(&mut work, generation, why),
+            ) => group.on_assignment_written(&mut ctx, generation, &assignments),
+            (AfterWrite::Assigned { generation, .. }, Err(reason)) => {
+                group.on_assignment_failed(&mut ctx, generation, reason)
+            }
             (
-                Then::Replace {
-                    now,
-                    leader_before,
-                    skips,
+                AfterWrite::StaticMemberReplaced {
+                    new_member_id,
+                    previous_leader,
+                    skip_assignment,
                     ..
                 },
                 Ok(()),
             ) => {
-                group.replaced(&mut work, &now, leader_before, skips);
+                group.on_static_member_replaced(&mut ctx, &new_member_id, previous_leader, skip_assignment);
             }
             (
-                Then::Replace {
+                AfterWrite::StaticMemberReplaced {
                     instance,
-                    before,
-                    now,
+                    old_member,
+                    new_member_id,
                     ..
                 },
-                Err(why),
+                Err(reason),
             ) => {
-                group.not_replaced(&mut work, &instance, *before, &now, why);
+                group.revert_static_member(&mut ctx, &instance, *old_member, &new_member_id, reason);
             }
         }
-        if group.is_blank() {
+        if group.is_removable() {
             self.groups.remove(&name);
         }
     }
 }
 
-fn refuse(out: &mut Vec<Effect>, replies: Vec<(ReplyId, Reply)>, why: Refusal) {
+fn fail_replies(out: &mut Vec<Effect>, replies: Vec<(ReplyId, Reply)>, reason: Refusal) {
     out.extend(replies.into_iter().map(|(to, reply)| Effect::Reply {
         to,
-        reply: reply.unwritten(why),
+        reply: reply.with_write_error(reason),
     }));
 }
 
 /// A group that members speak to must have a name (G-6), and be there.
-fn find<'a>(groups: &'a mut BTreeMap<GroupId, Group>, name: &GroupId) -> Result<&'a mut Group, Refusal> {
+fn find_group<'a>(
+    groups: &'a mut BTreeMap<GroupId, ClassicGroup>,
+    name: &GroupId,
+) -> Result<&'a mut ClassicGroup, Refusal> {
     if name.is_empty() {
         return Err(Refusal::InvalidGroupId);
     }
@@ -345,7 +360,7 @@ fn find<'a>(groups: &'a mut BTreeMap<GroupId, Group>, name: &GroupId) -> Result<
 }
 
 /// What is wrong with a join whatever its group is (G-6).
-fn check_join(settings: &Settings, join: &Join) -> Result<(), Refusal> {
+fn validate_join(settings: &Settings, join: &JoinGroup) -> Result<(), Refusal> {
     if join.group.is_empty() {
         return Err(Refusal::InvalidGroupId);
     }

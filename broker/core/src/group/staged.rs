@@ -7,28 +7,28 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ids::ProducerId;
 
-use super::names::{GroupId, Key, TopicName};
+use super::names::{GroupId, OffsetKey, TopicName};
 use super::record::OffsetValue;
-use crate::transaction::Decision;
+use crate::transaction::TxnResult;
 
 /// What the open transactions of a shard have staged.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Staged {
+pub(super) struct PendingTxnOffsets {
     /// In the order of the log; without its value where a later record counts already.
-    by_key: BTreeMap<Key, Vec<(ProducerId, Option<OffsetValue>)>>,
-    by_producer: BTreeMap<ProducerId, BTreeSet<Key>>,
+    by_key: BTreeMap<OffsetKey, Vec<(ProducerId, Option<OffsetValue>)>>,
+    by_producer: BTreeMap<ProducerId, BTreeSet<OffsetKey>>,
 }
 
-impl Staged {
-    pub fn stage(&mut self, producer: ProducerId, key: Key, value: OffsetValue) {
+impl PendingTxnOffsets {
+    pub fn insert(&mut self, producer: ProducerId, key: OffsetKey, value: OffsetValue) {
         self.by_producer.entry(producer).or_default().insert(key.clone());
-        let staged = self.by_key.entry(key).or_default();
-        staged.retain(|(other, _)| *other != producer);
-        staged.push((producer, Some(value)));
+        let pending_offsets = self.by_key.entry(key).or_default();
+        pending_offsets.retain(|(other, _)| *other != producer);
+        pending_offsets.push((producer, Some(value)));
     }
 
     /// An offset was committed behind all that is staged for it.
-    pub fn outdate(&mut self, key: &Key) {
+    pub fn supersede(&mut self, key: &OffsetKey) {
         self.by_key
             .get_mut(key)
             .into_iter()
@@ -37,40 +37,43 @@ impl Staged {
     }
 
     /// An offset was deleted: no marker brings it back (BC-115).
-    pub fn forget(&mut self, key: &Key) {
+    pub fn remove(&mut self, key: &OffsetKey) {
         self.by_key.remove(key);
     }
 
     /// A marker has come. Gives what counts from now on.
-    pub fn end(&mut self, producer: ProducerId, decision: Decision) -> Vec<(Key, OffsetValue)> {
-        let mut counts = Vec::new();
+    pub fn complete(&mut self, producer: ProducerId, txn_result: TxnResult) -> Vec<(OffsetKey, OffsetValue)> {
+        let mut committed = Vec::new();
         for key in self.by_producer.remove(&producer).unwrap_or_default() {
-            let Some(staged) = self.by_key.get_mut(&key) else {
+            let Some(pending_offsets) = self.by_key.get_mut(&key) else {
                 continue;
             };
-            let Some(place) = staged.iter().position(|(other, _)| *other == producer) else {
+            let Some(index) = pending_offsets.iter().position(|(other, _)| *other == producer) else {
                 continue;
             };
-            let value = staged.remove(place).1.filter(|_| decision == Decision::Commit);
+            let value = pending_offsets
+                .remove(index)
+                .1
+                .filter(|_| txn_result == TxnResult::Commit);
             if value.is_some() {
-                staged[..place]
+                pending_offsets[..index]
                     .iter_mut()
                     .for_each(|(_, earlier)| *earlier = None);
             }
-            if staged.is_empty() {
+            if pending_offsets.is_empty() {
                 self.by_key.remove(&key);
             }
-            counts.extend(value.map(|value| (key, value)));
+            committed.extend(value.map(|value| (key, value)));
         }
-        counts
+        committed
     }
 
-    pub fn has(&self, key: &Key) -> bool {
+    pub fn contains(&self, key: &OffsetKey) -> bool {
         self.by_key.contains_key(key)
     }
 
     /// What is staged for a group.
-    pub fn of<'a>(&'a self, group: &'a GroupId) -> impl Iterator<Item = &'a Key> {
+    pub fn keys_for_group<'a>(&'a self, group: &'a GroupId) -> impl Iterator<Item = &'a OffsetKey> {
         let from = self
             .by_key
             .range((group.clone(), TopicName::default(), i32::MIN)..);
@@ -78,9 +81,9 @@ impl Staged {
     }
 
     /// Each key with the newest that may yet count for it.
-    pub fn newest(&self) -> impl Iterator<Item = (&Key, Option<&OffsetValue>)> {
+    pub fn latest(&self) -> impl Iterator<Item = (&OffsetKey, Option<&OffsetValue>)> {
         self.by_key
             .iter()
-            .map(|(key, staged)| (key, staged.last().and_then(|(_, value)| value.as_ref())))
+            .map(|(key, pending_offsets)| (key, pending_offsets.last().and_then(|(_, value)| value.as_ref())))
     }
 }

@@ -4,25 +4,28 @@ use std::collections::BTreeSet;
 
 use bytes::Buf as _;
 
-use super::classic::Group;
+use super::classic::ClassicGroup;
 
 /// The kind of clients whose words can be read.
-pub(super) const CONSUMER: &str = "consumer";
+pub(super) const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 
 /// The names of the topics; `None` where that cannot be told, and any may be among them.
-pub(super) fn of(group: &Group) -> Option<BTreeSet<&[u8]>> {
+pub(super) fn subscribed_topics(group: &ClassicGroup) -> Option<BTreeSet<&[u8]>> {
     let mut all = BTreeSet::new();
     for member in group.members.values() {
         // One that waits for the next generation may not speak what was agreed on in this one.
-        let agreed = group.protocol.as_ref()?;
-        let said = member.protocols.iter().find(|said| said.name == *agreed)?;
-        all.extend(topics(&said.metadata)?);
+        let selected = group.protocol.as_ref()?;
+        let protocol = member
+            .protocols
+            .iter()
+            .find(|protocol| protocol.name == *selected)?;
+        all.extend(parse_topics(&protocol.metadata)?);
     }
     Some(all)
 }
 
 /// Every version of a subscription begins with its topics.
-fn topics(mut bytes: &[u8]) -> Option<Vec<&[u8]>> {
+fn parse_topics(mut bytes: &[u8]) -> Option<Vec<&[u8]>> {
     let _version = bytes.try_get_i16().ok()?;
     let count = u32::try_from(bytes.try_get_i32().ok()?).ok()?;
     let name = |_| {
@@ -38,12 +41,12 @@ mod tests {
     use proptest::collection::vec;
     use proptest::prelude::*;
 
-    use super::topics;
+    use super::parse_topics;
 
     #[test]
     fn a_count_is_not_believed() {
-        assert_eq!(topics(b"\0\0\x7f\xff\xff\xff\0\x01a"), None);
-        assert_eq!(topics(b"\0\0\xff\xff\xff\xff"), None);
+        assert_eq!(parse_topics(b"\0\0\x7f\xff\xff\xff\0\x01a"), None);
+        assert_eq!(parse_topics(b"\0\0\xff\xff\xff\xff"), None);
     }
 
     proptest! {
@@ -55,9 +58,9 @@ mod tests {
                 bytes.put_uint(name.len() as u64, 2);
                 bytes.put(name.as_bytes());
             }
-            prop_assert!((0..bytes.len()).all(|end| topics(&bytes[..end]).is_none()));
+            prop_assert!((0..bytes.len()).all(|end| parse_topics(&bytes[..end]).is_none()));
             bytes.extend(rest);
-            prop_assert_eq!(topics(&bytes), Some(names.iter().map(String::as_bytes).collect()));
+            prop_assert_eq!(parse_topics(&bytes), Some(names.iter().map(String::as_bytes).collect()));
         }
     }
 }

@@ -4,16 +4,16 @@
 
 use std::collections::BTreeMap;
 
-use super::names::{GroupId, Key};
+use super::names::{GroupId, OffsetKey};
 use super::record::{OffsetValue, Record};
-use super::work::{Then, Work};
+use super::work::{AfterWrite, GroupContext};
 use crate::shard;
 
 /// The newest of what is being written for each key, or waits for its marker.
-pub(super) type Pending = BTreeMap<Key, Option<OffsetValue>>;
+pub(super) type PendingOffsets = BTreeMap<OffsetKey, Option<OffsetValue>>;
 
-pub(super) fn pending(work: &Work<'_>) -> Pending {
-    let records = work.writes.queue.iter().flat_map(|write| &write.records);
+pub(super) fn pending(ctx: &GroupContext<'_>) -> PendingOffsets {
+    let records = ctx.writes.queue.iter().flat_map(|write| &write.records);
     let offsets = records.filter_map(|record| match record {
         Record::Offset {
             group,
@@ -23,14 +23,14 @@ pub(super) fn pending(work: &Work<'_>) -> Pending {
         } => Some(((group.clone(), topic.clone(), *partition), value.clone())),
         Record::Group { .. } => None,
     });
-    let staged = work
-        .staged
-        .newest()
+    let pending_offsets = ctx
+        .txn_offsets
+        .latest()
         .map(|(key, value)| (key.clone(), value.cloned()));
-    staged.chain(offsets).collect()
+    pending_offsets.chain(offsets).collect()
 }
 
-pub(super) fn of_offset((group, topic, partition): Key) -> Record {
+pub(super) fn for_offset((group, topic, partition): OffsetKey) -> Record {
     Record::Offset {
         group,
         topic,
@@ -39,15 +39,20 @@ pub(super) fn of_offset((group, topic, partition): Key) -> Record {
     }
 }
 
-pub(super) fn of_group(group: GroupId) -> Record {
+pub(super) fn for_group(group: GroupId) -> Record {
     Record::Group { group, value: None }
 }
 
 /// Appends them in their order, in as many writes as it takes.
-pub(super) fn append(work: &mut Work<'_>, tombstones: Vec<Record>) {
-    let mut parts = shard::in_parts(tombstones, name_bytes).into_iter().peekable();
+pub(super) fn append(ctx: &mut GroupContext<'_>, tombstones: Vec<Record>) {
+    let mut parts = shard::split_into_batches(tombstones, name_bytes)
+        .into_iter()
+        .peekable();
     while let Some(part) = parts.next() {
-        work.append(part, parts.peek().map_or(Then::Rest, |_| Then::More));
+        ctx.append(
+            part,
+            parts.peek().map_or(AfterWrite::Nothing, |_| AfterWrite::Continue),
+        );
     }
 }
 

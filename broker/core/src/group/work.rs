@@ -6,18 +6,19 @@ use std::time::Duration;
 use bytes::Bytes;
 use ids::TopicId;
 
-use super::classic::Member;
-use super::names::{Generation, GroupId, InstanceId, MemberId, ReplyId, Stamp, WriteId};
+use super::classic::ClassicGroupMember;
+use super::names::{Generation, GroupId, InstanceId, MemberId, Now, ReplyId, WriteId};
 use super::record::Record;
 use super::refusal::Refusal;
-use super::reply::{NotJoined, Reply};
-use super::request::{Fetch, Request, Staging};
-use super::staged::Staged;
-use crate::shard::{Outcome, Timers};
-use crate::transaction::Marker;
+use super::reply::{JoinGroupError, Reply};
+use super::request::{OffsetFetch, Request, TxnCommit};
+use super::staged::PendingTxnOffsets;
+use crate::shard::{Timers, WriteOutcome};
+use crate::transaction::TxnMarker;
 
 /// What the shell configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "GroupCoordinatorConfig")]
 pub struct Settings {
     /// `group.initial.rebalance.delay.ms`
     pub initial_rebalance_delay: Duration,
@@ -39,9 +40,9 @@ pub struct Settings {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A client asks.
-    Asked(ReplyId, Request),
+    Request(ReplyId, Request),
     /// A write ended, or nobody can wait for it any longer.
-    Written(WriteId, Outcome),
+    WriteCompleted(WriteId, WriteOutcome),
     /// These topics are no more.
     TopicsDeleted(BTreeSet<TopicId>),
     /// Time has passed, and nothing that came before waits.
@@ -58,7 +59,7 @@ pub enum Effect {
         /// What to append.
         records: Vec<Record>,
         /// In whose transaction.
-        transactional: Option<Transactional>,
+        transactional: Option<TxnWrite>,
     },
     /// Answer.
     Reply {
@@ -68,27 +69,27 @@ pub enum Effect {
         reply: Reply,
     },
     /// Tell the operator.
-    Expired(Expired),
+    Expired(ExpiredOffsets),
 }
 
 /// What of a group has had its time, and is being written away.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Expired {
+pub struct ExpiredOffsets {
     /// Whose.
     pub group: GroupId,
     /// How many offsets.
     pub offsets: usize,
     /// The group itself goes too.
-    pub with_group: bool,
+    pub group_deleted: bool,
 }
 
 /// What a write is to a producer's transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Transactional {
+pub enum TxnWrite {
     /// Its records are a part of it.
-    Offsets(Staging),
+    Offsets(TxnCommit),
     /// It has no records, and ends it.
-    Marker(Marker),
+    Marker(TxnMarker),
 }
 
 /// What a timer is for.
@@ -106,150 +107,155 @@ pub(super) enum Timer {
 
 /// What a group does when a write is settled.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Then {
+pub(super) enum AfterWrite {
     /// Nothing.
-    Rest,
+    Nothing,
     /// The next write goes on with the same decision, and the last of them carries its answer.
-    More,
+    Continue,
     /// A group is new.
-    Begin(GroupId),
+    GroupCreated(GroupId),
     /// The leader has assigned.
-    Assign {
+    Assigned {
         group: GroupId,
         generation: Generation,
         assignments: Vec<(MemberId, Bytes)>,
     },
     /// A static member has come back under another id.
-    Replace {
+    StaticMemberReplaced {
         group: GroupId,
         instance: InstanceId,
-        before: Box<Member>,
-        now: MemberId,
-        leader_before: Option<MemberId>,
-        skips: bool,
+        old_member: Box<ClassicGroupMember>,
+        new_member_id: MemberId,
+        previous_leader: Option<MemberId>,
+        skip_assignment: bool,
     },
 }
 
 /// A write under way.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Write {
+pub(super) struct PendingWrite {
     pub id: WriteId,
     pub records: Vec<Record>,
-    pub transactional: Option<Transactional>,
-    pub then: Option<Then>,
+    pub transactional: Option<TxnWrite>,
+    pub after_write: Option<AfterWrite>,
     /// Answers that are given when it is committed.
     pub replies: Vec<(ReplyId, Reply)>,
     /// Questions that are answered as soon as it is settled, however.
-    pub followers: Vec<(ReplyId, Fetch)>,
-    pub outcome: Option<Outcome>,
+    pub deferred_fetches: Vec<(ReplyId, OffsetFetch)>,
+    pub outcome: Option<WriteOutcome>,
 }
 
 /// The writes under way, oldest first. They are settled in their order, which is that of the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Writes {
-    pub queue: VecDeque<Write>,
-    last: WriteId,
+pub(super) struct PendingWrites {
+    pub queue: VecDeque<PendingWrite>,
+    last_id: WriteId,
 }
 
-impl Writes {
-    fn begin(&mut self, records: Vec<Record>, transactional: Option<Transactional>, then: Then) -> WriteId {
-        self.last.0 += 1;
-        self.queue.push_back(Write {
-            id: self.last,
+impl PendingWrites {
+    fn enqueue(
+        &mut self,
+        records: Vec<Record>,
+        transactional: Option<TxnWrite>,
+        after_write: AfterWrite,
+    ) -> WriteId {
+        self.last_id.0 += 1;
+        self.queue.push_back(PendingWrite {
+            id: self.last_id,
             records,
             transactional,
-            then: Some(then),
+            after_write: Some(after_write),
             replies: Vec::new(),
-            followers: Vec::new(),
+            deferred_fetches: Vec::new(),
             outcome: None,
         });
-        self.last
+        self.last_id
     }
 
     /// The write that ends the decision which this one is a part of.
-    pub fn last_part(&mut self, id: WriteId) -> Option<&mut Write> {
+    pub fn last_part(&mut self, id: WriteId) -> Option<&mut PendingWrite> {
         let mut behind = self.queue.iter_mut().filter(|write| id.0 < write.id.0);
-        behind.find(|write| write.then != Some(Then::More))
+        behind.find(|write| write.after_write != Some(AfterWrite::Continue))
     }
 
     /// A write by its name.
-    pub fn get(&mut self, id: WriteId) -> Option<&mut Write> {
+    pub fn get(&mut self, id: WriteId) -> Option<&mut PendingWrite> {
         self.queue.iter_mut().find(|write| write.id == id)
     }
 }
 
 /// What a shard has beside its groups.
 #[derive(Clone, Debug)]
-pub(super) struct Around {
+pub(super) struct ShardServices {
     pub settings: Settings,
     pub timers: Timers<Timer>,
-    pub staged: Staged,
-    pub writes: Writes,
+    pub txn_offsets: PendingTxnOffsets,
+    pub writes: PendingWrites,
 }
 
-impl Around {
+impl ShardServices {
     /// What a group needs for one decision.
-    pub fn work<'a>(&'a mut self, out: &'a mut Vec<Effect>, at: Stamp) -> Work<'a> {
-        Work {
+    pub fn context<'a>(&'a mut self, out: &'a mut Vec<Effect>, at: Now) -> GroupContext<'a> {
+        GroupContext {
             settings: &self.settings,
             timers: &mut self.timers,
-            staged: &self.staged,
+            txn_offsets: &self.txn_offsets,
             writes: &mut self.writes,
-            out,
+            effects: out,
             at,
-            wrote: None,
+            last_write: None,
         }
     }
 }
 
 /// What a group needs around it while it decides.
-pub(super) struct Work<'a> {
+pub(super) struct GroupContext<'a> {
     pub settings: &'a Settings,
     pub timers: &'a mut Timers<Timer>,
-    pub staged: &'a Staged,
-    pub writes: &'a mut Writes,
-    pub out: &'a mut Vec<Effect>,
-    pub at: Stamp,
+    pub txn_offsets: &'a PendingTxnOffsets,
+    pub writes: &'a mut PendingWrites,
+    pub effects: &'a mut Vec<Effect>,
+    pub at: Now,
     /// The last write that this decision asked for.
-    pub wrote: Option<WriteId>,
+    pub last_write: Option<WriteId>,
 }
 
-impl Work<'_> {
+impl GroupContext<'_> {
     /// Answers.
     pub fn reply(&mut self, to: ReplyId, reply: Reply) {
-        self.out.push(Effect::Reply { to, reply });
+        self.effects.push(Effect::Reply { to, reply });
     }
 
     /// Refuses a join; `member` is the id that the answer carries.
-    pub fn refuse_join(&mut self, to: ReplyId, why: Refusal, member: MemberId) {
-        self.reply(to, Reply::Join(Err(NotJoined { why, member })));
+    pub fn reject_join(&mut self, to: ReplyId, reason: Refusal, member: MemberId) {
+        self.reply(to, Reply::Join(Err(JoinGroupError { reason, member })));
     }
 
     /// Appends.
-    pub fn append(&mut self, records: Vec<Record>, then: Then) -> WriteId {
-        self.append_as_leader(None, records, then)
+    pub fn append(&mut self, records: Vec<Record>, after_write: AfterWrite) -> WriteId {
+        self.append_as_leader(None, records, after_write)
     }
 
     /// Appends what may be a part of a transaction.
     pub fn append_as_leader(
         &mut self,
-        transactional: Option<Transactional>,
+        transactional: Option<TxnWrite>,
         records: Vec<Record>,
-        then: Then,
+        after_write: AfterWrite,
     ) -> WriteId {
-        let write = self.writes.begin(records.clone(), transactional, then);
-        self.out.push(Effect::Append {
+        let write = self.writes.enqueue(records.clone(), transactional, after_write);
+        self.effects.push(Effect::Append {
             write,
             records,
             transactional,
         });
-        self.wrote = Some(write);
+        self.last_write = Some(write);
         write
     }
 
     /// Answers when everything that this decision wrote is committed; at once if it wrote nothing.
     pub fn reply_when_written(&mut self, to: ReplyId, reply: Reply) {
-        match self.wrote.and_then(|write| self.writes.get(write)) {
+        match self.last_write.and_then(|write| self.writes.get(write)) {
             Some(write) => write.replies.push((to, reply)),
             None => self.reply(to, reply),
         }

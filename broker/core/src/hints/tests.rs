@@ -28,21 +28,21 @@ fn a_hint_names_leader_epoch_and_endpoint() {
 fn a_produce_that_comes_before_the_news_is_held_for_50_ms() {
     let image = with_orders(cluster(3), &[&[1, 2, 3]]);
     assert_eq!(
-        arrival(&image, partition(0), ME, None, at(100), at(100)),
-        Arrival::Hold { until: at(150) }
+        route_produce(&image, partition(0), ME, None, at(100), at(100)),
+        ProduceRouting::Delay { until: at(150) }
     );
     let moved = led_by(&image, 0, 2);
     assert_eq!(
-        arrival(&moved, partition(0), ME, None, at(100), at(120)),
-        Arrival::Lead
+        route_produce(&moved, partition(0), ME, None, at(100), at(120)),
+        ProduceRouting::Accept
     );
     let hint = LeaderHint {
         leader: Some(BrokerId(1)),
         epoch: LeaderEpoch(0),
     };
     assert_eq!(
-        arrival(&image, partition(0), ME, None, at(100), at(150)),
-        Arrival::Refuse(hint),
+        route_produce(&image, partition(0), ME, None, at(100), at(150)),
+        ProduceRouting::Reject(hint),
         "nothing came"
     );
 }
@@ -56,8 +56,8 @@ fn a_deposed_leader_sends_its_clients_on_at_once() {
         epoch: LeaderEpoch(1),
     };
     assert_eq!(
-        arrival(&image, partition(0), ME, Some(LeaderEpoch(0)), at(0), at(0)),
-        Arrival::Refuse(hint)
+        route_produce(&image, partition(0), ME, Some(LeaderEpoch(0)), at(0), at(0)),
+        ProduceRouting::Reject(hint)
     );
 }
 
@@ -67,11 +67,11 @@ fn a_broker_that_cannot_be_elected_holds_nothing() {
         record.isr = Some(vec![BrokerId(1), BrokerId(3)]);
     });
     assert!(matches!(
-        arrival(&image, partition(0), ME, None, at(0), at(0)),
-        Arrival::Refuse(_)
+        route_produce(&image, partition(0), ME, None, at(0), at(0)),
+        ProduceRouting::Reject(_)
     ));
     assert_eq!(
-        arrival(&image, partition(7), ME, None, at(0), at(0)),
-        Arrival::Unknown
+        route_produce(&image, partition(7), ME, None, at(0), at(0)),
+        ProduceRouting::UnknownPartition
     );
 }

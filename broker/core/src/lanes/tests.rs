@@ -6,33 +6,38 @@ use metadata::record::{ConfigResource, LeaderChange, Record};
 use proptest::prelude::*;
 
 use super::*;
-use crate::replica::Standing;
+use crate::replica::IsrEligibility;
 use crate::testing::{
     TOPIC, brokers, changed, cluster, configured, fenced, led_by, partition, replay, with_orders,
 };
 
 const ME: BrokerId = BrokerId(1);
-const MIN: MinInSync = MinInSync(1);
+const MIN: MinIsr = MinIsr(1);
 
 fn actions(before: &Image, after: &Image) -> Vec<String> {
-    let name = |action: Action| match action {
-        Action::Delete(id) => format!("delete {}", id.index),
-        Action::Stop(id) => format!("stop {}", id.index),
-        Action::Create(to) => format!(
+    let name = |action: ReplicaChange| match action {
+        ReplicaChange::Delete(id) => format!("delete {}", id.index),
+        ReplicaChange::Stop(id) => format!("stop {}", id.index),
+        ReplicaChange::Create(to) => format!(
             "create {} led by {:?}",
             to.partition.index,
             to.state.leader.map(|id| id.0)
         ),
-        Action::Lead(to) => format!("lead {} in epoch {}", to.partition.index, to.state.leader_epoch),
-        Action::Follow(to) => format!(
+        ReplicaChange::MakeLeader(to) => {
+            format!("lead {} in epoch {}", to.partition.index, to.state.leader_epoch)
+        }
+        ReplicaChange::MakeFollower(to) => format!(
             "follow {} to {:?}",
             to.partition.index,
             to.state.leader.map(|id| id.0)
         ),
-        Action::Refresh(to) => format!("refresh {} min {}", to.partition.index, to.min_in_sync.0),
-        Action::Configure(id) => format!("configure {}", id.index),
+        ReplicaChange::Update(to) => format!("refresh {} min {}", to.partition.index, to.min_isr.0),
+        ReplicaChange::Reconfigure(id) => format!("configure {}", id.index),
     };
-    plan(before, after, ME, MIN).into_iter().map(name).collect()
+    replica_changes(before, after, ME, MIN)
+        .into_iter()
+        .map(name)
+        .collect()
 }
 
 #[test]
@@ -120,14 +125,14 @@ fn logs_hear_of_their_configuration_led_or_not() {
 #[test]
 fn a_log_that_the_image_does_not_give_to_this_broker_is_a_stray() {
     let image = with_orders(cluster(3), &[&[1, 2], &[2, 3]]);
-    let stray = |topic: &str, index| stray(&image, topic, PartitionIndex(index), ME);
+    let stray = |topic: &str, index| stray_reason(&image, topic, PartitionIndex(index), ME);
     assert_eq!(
         [stray("orders", 0), stray("orders", 1)],
-        [None, Some(Stray::Elsewhere)]
+        [None, Some(StrayReason::NotAssigned)]
     );
     assert_eq!(
         [stray("orders", 9), stray("payments", 0)],
-        [Some(Stray::Unknown); 2]
+        [Some(StrayReason::UnknownPartition); 2]
     );
 }
 
@@ -137,13 +142,13 @@ fn a_peers_standing_is_that_of_the_directory_that_holds_its_replica() {
     let before = with_orders(cluster(3), &[&[1, 2], &[1, 2]]);
     let lost = vec![DirectoryId::UNASSIGNED, DirectoryId(Uuid(900))];
     let after = changed(&before, 1, |record| record.directories = Some(lost));
-    let standing = |index| {
-        let assignment = Assignment::of(&after, partition(index), ME, MIN).unwrap();
-        assignment.registrations[&BrokerId(2)].standing
+    let eligibility = |index| {
+        let assignment = ReplicaAssignment::from_image(&after, partition(index), ME, MIN).unwrap();
+        assignment.registrations[&BrokerId(2)].eligibility
     };
     assert_eq!(
-        [standing(0), standing(1)],
-        [Standing::Active, Standing::DirectoryFailed]
+        [eligibility(0), eligibility(1)],
+        [IsrEligibility::Active, IsrEligibility::DirectoryFailed]
     );
 }
 
@@ -151,7 +156,7 @@ fn a_peers_standing_is_that_of_the_directory_that_holds_its_replica() {
 fn partitions_of_a_topic_spread_evenly() {
     let lanes = NonZeroUsize::new(4).unwrap();
     let mut count = [0; 4];
-    (0..12).for_each(|index| count[lane_of(partition(index), lanes)] += 1);
+    (0..12).for_each(|index| count[lane_for(partition(index), lanes)] += 1);
     assert_eq!(count, [3, 3, 3, 3]);
 }
 
@@ -160,23 +165,23 @@ proptest! {
     #[test]
     fn batch_boundaries_do_not_matter(moves in prop::collection::vec((0..2i32, 1..4i32), 1..8)) {
         let first = with_orders(cluster(3), &[&[1, 2, 3], &[2, 1, 3]]);
-        let mut held = std::collections::BTreeMap::new();
-        let mut take_in = |before: &Image, after: &Image| {
-            for action in plan(before, after, ME, MIN) {
-                if let Action::Create(to) | Action::Lead(to) | Action::Follow(to) | Action::Refresh(to) = action {
-                    held.insert(to.partition, to);
+        let mut previous = std::collections::BTreeMap::new();
+        let mut apply = |before: &Image, after: &Image| {
+            for action in replica_changes(before, after, ME, MIN) {
+                if let ReplicaChange::Create(to) | ReplicaChange::MakeLeader(to) | ReplicaChange::MakeFollower(to) | ReplicaChange::Update(to) = action {
+                    previous.insert(to.partition, to);
                 }
             }
         };
-        take_in(&Image::default(), &first);
+        apply(&Image::default(), &first);
         let mut image = first;
         for (index, leader) in moves {
             let next = led_by(&image, index, leader);
-            take_in(&image, &next);
+            apply(&image, &next);
             image = next;
         }
-        for (partition, assignment) in held {
-            prop_assert_eq!(Some(assignment), Assignment::of(&image, partition, ME, MIN));
+        for (partition, assignment) in previous {
+            prop_assert_eq!(Some(assignment), ReplicaAssignment::from_image(&image, partition, ME, MIN));
         }
     }
 }

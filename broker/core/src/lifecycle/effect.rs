@@ -2,7 +2,7 @@
 
 use ids::{ControllerId, DirectoryId};
 
-use super::event::Heartbeat;
+use super::event::BrokerHeartbeat;
 
 /// What must be done, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,12 +11,12 @@ pub enum Effect {
     OpenSession(Option<ControllerId>),
     /// Drop the session.
     CloseSession,
-    /// Look whether anything listens at the address of any controller; report [`super::Event::LookedForControllers`].
-    LookForControllers,
+    /// Look whether anything listens at the address of any controller; report [`super::Event::ControllersProbed`].
+    ProbeControllers,
     /// Ask to be registered.
     Register,
     /// Send a heartbeat.
-    Heartbeat(Heartbeat),
+    Heartbeat(BrokerHeartbeat),
     /// Caught up: recover the logs and start the lanes; report [`super::Event::LogsRecovered`].
     RecoverLogs,
     /// Unfenced for the first time: serve clients.
@@ -28,7 +28,7 @@ pub enum Effect {
     /// A last word, so that the end of the session is not taken for a crash.
     Goodbye,
     /// Close the logs, write the clean-shutdown mark, end the process (R1.15, R1.16).
-    Stop(Cause),
+    Stop(StopCause),
 }
 
 /// Whether the broker is fenced, as the controller told last.
@@ -42,7 +42,7 @@ pub enum Fencing {
 
 /// Why a broker stops.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Cause {
+pub enum StopCause {
     /// The controller let it go.
     Released,
     /// It held nothing yet that would have to be handed over.

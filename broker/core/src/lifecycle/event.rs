@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use ids::{BrokerEpoch, ControllerId, DirectoryId, MetadataOffset};
 
-use super::search::Presence;
+use super::search::ProbeOutcome;
 
 /// What a broker asks of the controller with a heartbeat (R1.24).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wish {
+pub enum DesiredState {
     /// To stay fenced: it is not ready.
     StayFenced,
     /// To be, or stay, unfenced.
@@ -19,13 +19,13 @@ pub enum Wish {
 
 /// A heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Heartbeat {
+pub struct BrokerHeartbeat {
     /// This incarnation.
     pub epoch: BrokerEpoch,
     /// Everything below is applied by every lane; absent before the first publish (R1.11).
     pub applied_end: Option<MetadataOffset>,
     /// What is asked for.
-    pub wish: Wish,
+    pub desired_state: DesiredState,
     /// Every directory that failed since the start (R1.14).
     pub offline_directories: BTreeSet<DirectoryId>,
     /// Every directory whose disk has no room now.
@@ -34,7 +34,7 @@ pub struct Heartbeat {
 
 /// Why the controller refuses a registration or a heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum LifecycleRefusal {
     /// It is not the active one.
     NotActive {
         /// Who is, as far as it knows.
@@ -45,14 +45,14 @@ pub enum Refusal {
     /// A live process holds the id.
     DuplicateRegistration,
     /// Never to be cured by asking again: another cluster, an impossible registration, a missing feature.
-    Final(String),
+    Fatal(String),
     /// Anything else.
     Unexpected,
 }
 
 /// The controller's answer to a heartbeat (R1.23).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct HeartbeatAnswer {
+pub struct HeartbeatResult {
     /// The broker has applied its own registration.
     pub is_caught_up: bool,
     /// The broker is fenced.
@@ -71,20 +71,20 @@ pub enum Event {
     /// The controller took the registration.
     Registered(BrokerEpoch),
     /// The controller refused what was asked last.
-    Refused(Refusal),
+    Rejected(LifecycleRefusal),
     /// The controller answered a heartbeat.
-    HeartbeatAnswered(HeartbeatAnswer),
+    HeartbeatResponse(HeartbeatResult),
     /// The controller ended the session, being no longer active.
-    Moved(Option<ControllerId>),
+    ControllerMoved(Option<ControllerId>),
     /// The metadata come with the word that another controller is active now.
-    OtherIsActive(ControllerId),
+    ActiveControllerChanged(ControllerId),
     /// Every lane has applied the metadata below this.
     Applied(MetadataOffset),
     /// Another broker waits until this one has applied that it leaves (R1.25): the controller must hear of it now, not
     /// with the next heartbeat.
-    OtherLeaves,
+    PeerShuttingDown,
     /// The next heartbeat has something to say that the controller may be waiting for.
-    News,
+    HeartbeatNeeded,
     /// The first image is published, the logs are recovered, every lane is ready.
     LogsRecovered,
     /// A log directory failed.
@@ -94,9 +94,9 @@ pub enum Event {
     /// Every log directory failed.
     EveryDirectoryFailed,
     /// The process is asked to stop. Once more: not to wait for the controller any longer.
-    ShutdownAsked,
+    ShutdownRequested,
     /// What the look for controllers showed.
-    LookedForControllers(Presence),
+    ControllersProbed(ProbeOutcome),
     /// Time has passed.
     Tick,
 }

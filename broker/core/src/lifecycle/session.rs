@@ -7,17 +7,17 @@ use ids::{ControllerId, Moment};
 use super::effect::Effect;
 
 /// Streams are opened no more often than this; one that lasted longer is replaced at once.
-const REOPEN_AFTER: Duration = Duration::from_millis(100);
+const REOPEN_BACKOFF: Duration = Duration::from_millis(100);
 /// Where a controller names the active one, that is tried so soon: two that name each other must not be asked in a
 /// tight loop.
-const REDIRECT_AFTER: Duration = Duration::from_millis(20);
+const REDIRECT_BACKOFF: Duration = Duration::from_millis(20);
 /// A controller that is said to be replaced has so long to show that it is the successor itself.
-const PROOF_MAX: Duration = Duration::from_millis(200);
+const FAILOVER_GRACE: Duration = Duration::from_millis(200);
 
 /// Where the next question is asked, and when.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Session {
-    stream: Stream,
+pub(super) struct ControllerSession {
+    stream: StreamState,
     /// When the next question is due.
     next_at: Moment,
     /// When a stream was opened last.
@@ -29,7 +29,7 @@ pub(super) struct Session {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Stream {
+enum StreamState {
     None {
         open_at: Moment,
         prefer: Option<ControllerId>,
@@ -38,7 +38,7 @@ enum Stream {
         since: Moment,
     },
     Idle,
-    Asked {
+    AwaitingResponse {
         at: Moment,
         offline: usize,
     },
@@ -46,15 +46,15 @@ enum Stream {
 
 /// What was asked, now answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Answered {
+pub(super) struct CompletedRequest {
     /// How many failed directories it told of.
     pub offline: usize,
 }
 
-impl Session {
+impl ControllerSession {
     pub fn new(now: Moment) -> Self {
         Self {
-            stream: Stream::None {
+            stream: StreamState::None {
                 open_at: now,
                 prefer: None,
             },
@@ -67,50 +67,52 @@ impl Session {
 
     pub fn next_tick(&self, interval: Duration) -> Moment {
         let due = match self.stream {
-            Stream::None { open_at, .. } => open_at,
-            Stream::Opening { since } => since.after(interval),
-            Stream::Idle => self.next_at,
-            Stream::Asked { at, .. } => at.after(interval),
+            StreamState::None { open_at, .. } => open_at,
+            StreamState::Opening { since } => since.after(interval),
+            StreamState::Idle => self.next_at,
+            StreamState::AwaitingResponse { at, .. } => at.after(interval),
         };
         self.successor.map_or(due, |(_, at)| due.min(at))
     }
 
     /// Opens a stream when one is due, and gives up one whose answer is overdue: a controller that hangs must not take
     /// the broker's session with it (R1.12).
-    pub fn tend(&mut self, now: Moment, interval: Duration) -> Vec<Effect> {
+    pub fn poll(&mut self, now: Moment, interval: Duration) -> Vec<Effect> {
         let mut effects = match self.successor.take_if(|(_, at)| *at <= now) {
-            Some((active, _)) => self.move_to(Some(active), now),
+            Some((active, _)) => self.redirect(Some(active), now),
             None => Vec::new(),
         };
         let overdue = match self.stream {
-            Stream::Opening { since: at } | Stream::Asked { at, .. } => at.after(interval) <= now,
-            Stream::None { .. } | Stream::Idle => false,
+            StreamState::Opening { since: at } | StreamState::AwaitingResponse { at, .. } => {
+                at.after(interval) <= now
+            }
+            StreamState::None { .. } | StreamState::Idle => false,
         };
         if overdue {
             effects.push(Effect::CloseSession);
-            self.closed(now);
+            self.on_closed(now);
         }
-        if let Stream::None { open_at, prefer } = self.stream
+        if let StreamState::None { open_at, prefer } = self.stream
             && open_at <= now
         {
-            self.stream = Stream::Opening { since: now };
+            self.stream = StreamState::Opening { since: now };
             self.opened_at = now;
             effects.push(Effect::OpenSession(prefer));
         }
         effects
     }
 
-    pub fn opened(&mut self, now: Moment) {
-        if matches!(self.stream, Stream::Opening { .. }) {
-            self.stream = Stream::Idle;
+    pub fn on_opened(&mut self, now: Moment) {
+        if matches!(self.stream, StreamState::Opening { .. }) {
+            self.stream = StreamState::Idle;
             self.next_at = now;
         }
     }
 
-    pub fn closed(&mut self, now: Moment) {
-        if !matches!(self.stream, Stream::None { .. }) {
-            let open_at = now.max(self.opened_at.after(REOPEN_AFTER));
-            self.stream = Stream::None {
+    pub fn on_closed(&mut self, now: Moment) {
+        if !matches!(self.stream, StreamState::None { .. }) {
+            let open_at = now.max(self.opened_at.after(REOPEN_BACKOFF));
+            self.stream = StreamState::None {
                 open_at,
                 prefer: None,
             };
@@ -118,14 +120,14 @@ impl Session {
     }
 
     /// Goes to the controller that is said to be active, or without a name to the next one.
-    pub fn move_to(&mut self, active: Option<ControllerId>, now: Moment) -> Vec<Effect> {
+    pub fn redirect(&mut self, active: Option<ControllerId>, now: Moment) -> Vec<Effect> {
         let pause = if active.is_some() {
-            REDIRECT_AFTER
+            REDIRECT_BACKOFF
         } else {
-            REOPEN_AFTER
+            REOPEN_BACKOFF
         };
         let open_at = now.max(self.opened_at.after(pause));
-        self.stream = Stream::None {
+        self.stream = StreamState::None {
             open_at,
             prefer: active,
         };
@@ -133,46 +135,49 @@ impl Session {
     }
 
     /// A controller that fell silent ends no session, so whoever is at the other end is asked now, and left unless it answers.
-    pub fn expect_to_be_with(&mut self, active: ControllerId, now: Moment) {
-        self.successor = Some((active, now.after(PROOF_MAX)));
-        self.ask_at_once(now);
+    pub fn expect_active(&mut self, active: ControllerId, now: Moment) {
+        self.successor = Some((active, now.after(FAILOVER_GRACE)));
+        self.schedule_immediately(now);
     }
 
     /// Whether a controller is at the other end.
     pub fn is_open(&self) -> bool {
-        matches!(self.stream, Stream::Idle | Stream::Asked { .. })
+        matches!(
+            self.stream,
+            StreamState::Idle | StreamState::AwaitingResponse { .. }
+        )
     }
 
     pub fn is_due(&self, now: Moment) -> bool {
-        self.stream == Stream::Idle && self.next_at <= now
+        self.stream == StreamState::Idle && self.next_at <= now
     }
 
-    pub fn asked(&mut self, now: Moment, offline: usize) {
-        assert!(self.stream == Stream::Idle, "one question at a time");
-        self.stream = Stream::Asked { at: now, offline };
+    pub fn on_request_sent(&mut self, now: Moment, offline: usize) {
+        assert!(self.stream == StreamState::Idle, "one question at a time");
+        self.stream = StreamState::AwaitingResponse { at: now, offline };
         self.urgent = false;
     }
 
     /// What was asked has its answer; nothing if nothing was asked. The next question is due at once unless said
     /// otherwise.
-    pub fn answered(&mut self, now: Moment) -> Option<Answered> {
-        let Stream::Asked { offline, .. } = self.stream else {
+    pub fn on_response(&mut self, now: Moment) -> Option<CompletedRequest> {
+        let StreamState::AwaitingResponse { offline, .. } = self.stream else {
             return None;
         };
-        self.stream = Stream::Idle;
+        self.stream = StreamState::Idle;
         self.next_at = now;
         self.successor = None;
-        Some(Answered { offline })
+        Some(CompletedRequest { offline })
     }
 
-    pub fn ask_at(&mut self, moment: Moment) {
+    pub fn schedule_request(&mut self, moment: Moment) {
         if !self.urgent {
             self.next_at = moment;
         }
     }
 
     /// The next question is due now; one that is open is answered first (R1.13).
-    pub fn ask_at_once(&mut self, now: Moment) {
+    pub fn schedule_immediately(&mut self, now: Moment) {
         self.urgent = true;
         self.next_at = self.next_at.min(now);
     }

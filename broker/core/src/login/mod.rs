@@ -13,11 +13,11 @@ mod tests;
 
 use metadata::config::SaslMechanism;
 
-pub use self::standing::{AGAIN_AFTER, Admission, Standing, lifetime};
+pub use self::standing::{MIN_REAUTH_INTERVAL, SaslSession, SessionDecision, session_lifetime};
 
 /// How tokens travel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Framing {
+pub enum SaslFraming {
     /// As requests: after a SaslHandshake of version 1 or later.
     Requests,
     /// As they are, with nothing but their length before them: after version 0 (S-2).
@@ -26,15 +26,15 @@ pub enum Framing {
 
 /// What a frame is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Heard {
+pub enum FrameKind {
     /// A question for what is served.
-    Versions,
+    ApiVersions,
     /// A wish to log in.
     Handshake {
         /// By which mechanism; `None` is one that is not enabled.
         mechanism: Option<SaslMechanism>,
         /// How the tokens will come.
-        framing: Framing,
+        framing: SaslFraming,
     },
     /// A token.
     Token,
@@ -44,115 +44,139 @@ pub enum Heard {
 
 /// What must be done with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
-    /// Say what is served; then [`Login::versions_told`] if that was possible.
-    TellVersions,
+pub enum SaslAction {
+    /// Say what is served; then [`SaslServerState::on_api_versions_sent`] if that was possible.
+    SendApiVersions,
     /// Welcome the mechanism, and wait for its first token.
-    Begin(SaslMechanism),
+    AcceptMechanism(SaslMechanism),
     /// Say which mechanisms there are, and close.
-    NoSuchMechanism,
+    UnsupportedMechanism,
     /// Hand the token to the mechanism.
-    Judge,
+    EvaluateToken,
     /// Say that whoever logs in again does it as before, and close.
-    OtherMechanism {
+    MechanismMismatch {
         /// By which he did.
-        before: SaslMechanism,
+        previous: SaslMechanism,
     },
     /// Say that it is not its time, and close.
-    OutOfTurn,
+    IllegalState,
     /// Close without a word.
     Close,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
-    Opening { versions_known: bool },
-    Tokens { framing: Framing, is_other: bool },
-    Over,
+enum SaslStage {
+    Handshake {
+        api_versions_sent: bool,
+    },
+    Authenticate {
+        framing: SaslFraming,
+        mechanism_changed: bool,
+    },
+    Closed,
 }
 
 /// One login, until somebody is in or turned away.
 #[derive(Clone, Debug)]
-pub struct Login {
-    stage: Stage,
+#[doc(alias = "SaslServerAuthenticator")]
+pub struct SaslServerState {
+    stage: SaslStage,
     /// By which mechanism he is in already.
-    before: Option<SaslMechanism>,
+    previous_mechanism: Option<SaslMechanism>,
 }
 
-impl Login {
+impl SaslServerState {
     /// Of somebody who has just come.
     #[must_use]
-    pub fn first() -> Login {
-        Login {
-            stage: Stage::Opening {
-                versions_known: false,
+    pub fn initial() -> SaslServerState {
+        SaslServerState {
+            stage: SaslStage::Handshake {
+                api_versions_sent: false,
             },
-            before: None,
+            previous_mechanism: None,
         }
     }
 
     /// Of somebody who is in, and stays so if it succeeds. He begins with a handshake: he knows what is served.
     #[must_use]
-    pub fn again(before: SaslMechanism) -> Login {
-        Login {
-            stage: Stage::Opening { versions_known: true },
-            before: Some(before),
+    pub fn for_reauthentication(previous: SaslMechanism) -> SaslServerState {
+        SaslServerState {
+            stage: SaslStage::Handshake {
+                api_versions_sent: true,
+            },
+            previous_mechanism: Some(previous),
         }
     }
 
     /// How the next frame is to be read.
     #[must_use]
-    pub fn framing(&self) -> Framing {
+    pub fn framing(&self) -> SaslFraming {
         match self.stage {
-            Stage::Tokens { framing, .. } => framing,
-            Stage::Opening { .. } | Stage::Over => Framing::Requests,
+            SaslStage::Authenticate { framing, .. } => framing,
+            SaslStage::Handshake { .. } | SaslStage::Closed => SaslFraming::Requests,
         }
     }
 
     /// The question for what is served had its answer: it is not asked twice. One that was refused may be asked anew.
-    pub fn versions_told(&mut self) {
-        if let Stage::Opening { versions_known } = &mut self.stage {
-            *versions_known = true;
+    pub fn on_api_versions_sent(&mut self) {
+        if let SaslStage::Handshake { api_versions_sent } = &mut self.stage {
+            *api_versions_sent = true;
         }
     }
 
     /// Takes in the next frame.
     #[must_use]
-    pub fn hear(&mut self, heard: Heard) -> Step {
-        let step = self.judge(heard);
-        match (step, heard) {
-            (Step::Begin(mechanism), Heard::Handshake { framing, .. }) => {
+    pub fn on_frame(&mut self, frame: FrameKind) -> SaslAction {
+        let action = self.action_for(frame);
+        match (action, frame) {
+            (SaslAction::AcceptMechanism(mechanism), FrameKind::Handshake { framing, .. }) => {
                 // He hears of it with the first token: only its answer has a place for words.
-                let is_other = self.before.is_some_and(|before| before != mechanism);
-                self.stage = Stage::Tokens { framing, is_other };
+                let mechanism_changed = self
+                    .previous_mechanism
+                    .is_some_and(|previous| previous != mechanism);
+                self.stage = SaslStage::Authenticate {
+                    framing,
+                    mechanism_changed,
+                };
             }
-            (Step::TellVersions | Step::Judge, _) => {}
-            _ => self.stage = Stage::Over,
+            (SaslAction::SendApiVersions | SaslAction::EvaluateToken, _) => {}
+            _ => self.stage = SaslStage::Closed,
         }
-        step
+        action
     }
 
-    fn judge(&self, heard: Heard) -> Step {
-        match (self.stage, heard) {
-            (Stage::Over, _) => Step::Close,
+    fn action_for(&self, frame: FrameKind) -> SaslAction {
+        match (self.stage, frame) {
+            (SaslStage::Closed, _) => SaslAction::Close,
             (
-                Stage::Opening {
-                    versions_known: false,
+                SaslStage::Handshake {
+                    api_versions_sent: false,
                 },
-                Heard::Versions,
-            ) => Step::TellVersions,
-            (Stage::Opening { versions_known: true }, Heard::Versions) => Step::Close,
-            (Stage::Opening { .. }, Heard::Handshake { mechanism, .. }) => {
-                mechanism.map_or(Step::NoSuchMechanism, Step::Begin)
+                FrameKind::ApiVersions,
+            ) => SaslAction::SendApiVersions,
+            (
+                SaslStage::Handshake {
+                    api_versions_sent: true,
+                },
+                FrameKind::ApiVersions,
+            ) => SaslAction::Close,
+            (SaslStage::Handshake { .. }, FrameKind::Handshake { mechanism, .. }) => {
+                mechanism.map_or(SaslAction::UnsupportedMechanism, SaslAction::AcceptMechanism)
             }
-            (Stage::Tokens { is_other, .. }, Heard::Token) => match self.before.filter(|_| is_other) {
-                Some(before) => Step::OtherMechanism { before },
-                None => Step::Judge,
+            (
+                SaslStage::Authenticate {
+                    mechanism_changed, ..
+                },
+                FrameKind::Token,
+            ) => match self.previous_mechanism.filter(|_| mechanism_changed) {
+                Some(previous) => SaslAction::MechanismMismatch { previous },
+                None => SaslAction::EvaluateToken,
             },
-            (Stage::Opening { .. }, Heard::Token | Heard::Other)
-            | (Stage::Tokens { .. }, Heard::Versions | Heard::Handshake { .. } | Heard::Other) => {
-                Step::OutOfTurn
-            }
+            (SaslStage::Handshake { .. }, FrameKind::Token | FrameKind::Other)
+            | (
+                SaslStage::Authenticate { .. },
+                FrameKind::ApiVersions | FrameKind::Handshake { .. } | FrameKind::Other,
+            ) => SaslAction::IllegalState,
         }
     }
 }

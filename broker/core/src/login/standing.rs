@@ -9,11 +9,11 @@ use metadata::config::SaslMechanism;
 use ids::Moment;
 
 /// Nobody logs in more often on one connection: it costs more than most requests do.
-pub const AGAIN_AFTER: Duration = Duration::from_secs(1);
+pub const MIN_REAUTH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a login holds: until the earlier of the end of its token and the configured time. `None` is for ever.
 #[must_use]
-pub fn lifetime(token: Option<Duration>, configured: Option<Duration>) -> Option<Duration> {
+pub fn session_lifetime(token: Option<Duration>, configured: Option<Duration>) -> Option<Duration> {
     let configured = configured.filter(|time| !time.is_zero());
     match (token, configured) {
         (Some(token), Some(configured)) => Some(token.min(configured)),
@@ -23,41 +23,43 @@ pub fn lifetime(token: Option<Duration>, configured: Option<Duration>) -> Option
 
 /// What a login left behind on its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub struct SaslSession {
     /// By which mechanism it was, and will be.
     pub mechanism: SaslMechanism,
     /// Whoever asks for something later than this is not heard; `None` is never.
-    pub ends: Option<Moment>,
+    pub expires_at: Option<Moment>,
     /// When he last began to log in again.
-    pub again_at: Option<Moment>,
+    pub last_reauth_at: Option<Moment>,
 }
 
 /// What becomes of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Admission {
+pub enum SessionDecision {
     /// It goes on to its handler.
     Serve,
     /// It begins another login.
-    LogInAgain,
+    Reauthenticate,
     /// It is not answered, and the connection ends.
     Expired,
 }
 
-impl Standing {
+impl SaslSession {
     /// What becomes of a request that comes now. A handshake is in time however late it comes; where logins do not end, or so
     /// soon after the last one, it is a request like any other, and its handler refuses it.
     #[must_use]
-    pub fn admit(&self, is_handshake: bool, now: Moment) -> Admission {
-        let Some(ends) = self.ends else {
-            return Admission::Serve;
+    pub fn check_request(&self, is_handshake: bool, now: Moment) -> SessionDecision {
+        let Some(expires_at) = self.expires_at else {
+            return SessionDecision::Serve;
         };
-        let may_again = self.again_at.is_none_or(|last| AGAIN_AFTER <= now.since(last));
-        if is_handshake && may_again {
-            Admission::LogInAgain
-        } else if ends < now {
-            Admission::Expired
+        let can_reauthenticate = self
+            .last_reauth_at
+            .is_none_or(|last| MIN_REAUTH_INTERVAL <= now.since(last));
+        if is_handshake && can_reauthenticate {
+            SessionDecision::Reauthenticate
+        } else if expires_at < now {
+            SessionDecision::Expired
         } else {
-            Admission::Serve
+            SessionDecision::Serve
         }
     }
 }

@@ -11,100 +11,133 @@ use ids::Moment;
 
 const SCRAM: SaslMechanism = Scram(ScramMechanism::Sha256);
 
-fn handshake(mechanism: SaslMechanism) -> Heard {
-    Heard::Handshake {
+fn handshake(mechanism: SaslMechanism) -> FrameKind {
+    FrameKind::Handshake {
         mechanism: Some(mechanism),
-        framing: Framing::Requests,
+        framing: SaslFraming::Requests,
     }
 }
 
-const UNKNOWN: Heard = Heard::Handshake {
+const UNKNOWN: FrameKind = FrameKind::Handshake {
     mechanism: None,
-    framing: Framing::Requests,
+    framing: SaslFraming::Requests,
 };
 
 /// What each of these frames leads to; every question for what is served is answered.
-fn steps(mut login: Login, frames: &[Heard]) -> Vec<Step> {
-    let step = |heard: &Heard| {
-        let step = login.hear(*heard);
-        if step == Step::TellVersions {
-            login.versions_told();
+fn actions(mut sasl: SaslServerState, frames: &[FrameKind]) -> Vec<SaslAction> {
+    let action = |frame: &FrameKind| {
+        let action = sasl.on_frame(*frame);
+        if action == SaslAction::SendApiVersions {
+            sasl.on_api_versions_sent();
         }
-        step
+        action
     };
-    frames.iter().map(step).collect()
+    frames.iter().map(action).collect()
 }
 
 #[test]
 fn a_first_login_goes_by_this_table() {
-    use Heard::{Other, Token, Versions};
+    use FrameKind::{ApiVersions, Other, Token};
     let plain = handshake(Plain);
-    let table: &[(&[Heard], &[Step])] = &[
-        (&[plain, Token], &[Step::Begin(Plain), Step::Judge]),
+    let table: &[(&[FrameKind], &[SaslAction])] = &[
         (
-            &[Versions, plain, Token, Token],
-            &[Step::TellVersions, Step::Begin(Plain), Step::Judge, Step::Judge],
+            &[plain, Token],
+            &[SaslAction::AcceptMechanism(Plain), SaslAction::EvaluateToken],
         ),
-        (&[Versions, Versions], &[Step::TellVersions, Step::Close]),
-        (&[Versions, Other], &[Step::TellVersions, Step::OutOfTurn]),
-        (&[Other, plain], &[Step::OutOfTurn, Step::Close]),
-        (&[Token], &[Step::OutOfTurn]),
-        (&[UNKNOWN, plain], &[Step::NoSuchMechanism, Step::Close]),
-        (&[plain, Versions], &[Step::Begin(Plain), Step::OutOfTurn]),
-        (&[plain, plain], &[Step::Begin(Plain), Step::OutOfTurn]),
-        (&[plain, Other], &[Step::Begin(Plain), Step::OutOfTurn]),
+        (
+            &[ApiVersions, plain, Token, Token],
+            &[
+                SaslAction::SendApiVersions,
+                SaslAction::AcceptMechanism(Plain),
+                SaslAction::EvaluateToken,
+                SaslAction::EvaluateToken,
+            ],
+        ),
+        (
+            &[ApiVersions, ApiVersions],
+            &[SaslAction::SendApiVersions, SaslAction::Close],
+        ),
+        (
+            &[ApiVersions, Other],
+            &[SaslAction::SendApiVersions, SaslAction::IllegalState],
+        ),
+        (&[Other, plain], &[SaslAction::IllegalState, SaslAction::Close]),
+        (&[Token], &[SaslAction::IllegalState]),
+        (
+            &[UNKNOWN, plain],
+            &[SaslAction::UnsupportedMechanism, SaslAction::Close],
+        ),
+        (
+            &[plain, ApiVersions],
+            &[SaslAction::AcceptMechanism(Plain), SaslAction::IllegalState],
+        ),
+        (
+            &[plain, plain],
+            &[SaslAction::AcceptMechanism(Plain), SaslAction::IllegalState],
+        ),
+        (
+            &[plain, Other],
+            &[SaslAction::AcceptMechanism(Plain), SaslAction::IllegalState],
+        ),
     ];
     for (frames, expected) in table {
-        assert_eq!(steps(Login::first(), frames), *expected, "{frames:?}");
+        assert_eq!(
+            actions(SaslServerState::initial(), frames),
+            *expected,
+            "{frames:?}"
+        );
     }
 }
 
 #[test]
 fn a_question_for_versions_that_was_refused_may_be_asked_anew() {
-    let mut login = Login::first();
-    assert_eq!(login.hear(Heard::Versions), Step::TellVersions);
-    assert_eq!(login.hear(Heard::Versions), Step::TellVersions);
-    login.versions_told();
-    assert_eq!(login.hear(Heard::Versions), Step::Close);
+    let mut sasl = SaslServerState::initial();
+    assert_eq!(sasl.on_frame(FrameKind::ApiVersions), SaslAction::SendApiVersions);
+    assert_eq!(sasl.on_frame(FrameKind::ApiVersions), SaslAction::SendApiVersions);
+    sasl.on_api_versions_sent();
+    assert_eq!(sasl.on_frame(FrameKind::ApiVersions), SaslAction::Close);
 }
 
 #[test]
 fn whoever_logs_in_again_keeps_his_mechanism() {
-    let again = |frames: &[Heard]| steps(Login::again(SCRAM), frames);
+    let again = |frames: &[FrameKind]| actions(SaslServerState::for_reauthentication(SCRAM), frames);
     assert_eq!(
-        again(&[handshake(SCRAM), Heard::Token]),
-        [Step::Begin(SCRAM), Step::Judge]
+        again(&[handshake(SCRAM), FrameKind::Token]),
+        [SaslAction::AcceptMechanism(SCRAM), SaslAction::EvaluateToken]
     );
     assert_eq!(
-        again(&[handshake(Plain), Heard::Token]),
-        [Step::Begin(Plain), Step::OtherMechanism { before: SCRAM }]
+        again(&[handshake(Plain), FrameKind::Token]),
+        [
+            SaslAction::AcceptMechanism(Plain),
+            SaslAction::MechanismMismatch { previous: SCRAM }
+        ]
     );
-    assert_eq!(again(&[UNKNOWN]), [Step::NoSuchMechanism]);
+    assert_eq!(again(&[UNKNOWN]), [SaslAction::UnsupportedMechanism]);
 }
 
 #[test]
 fn only_tokens_after_an_old_handshake_are_raw() {
-    let mut login = Login::first();
-    assert_eq!(login.framing(), Framing::Requests);
-    let old = Heard::Handshake {
+    let mut sasl = SaslServerState::initial();
+    assert_eq!(sasl.framing(), SaslFraming::Requests);
+    let old = FrameKind::Handshake {
         mechanism: Some(Plain),
-        framing: Framing::Raw,
+        framing: SaslFraming::Raw,
     };
-    assert_eq!(login.hear(old), Step::Begin(Plain));
-    assert_eq!(login.framing(), Framing::Raw);
+    assert_eq!(sasl.on_frame(old), SaslAction::AcceptMechanism(Plain));
+    assert_eq!(sasl.framing(), SaslFraming::Raw);
 }
 
 #[test]
 fn a_login_holds_until_the_earlier_of_both_ends() {
     let seconds = |count| Some(Duration::from_secs(count));
-    assert_eq!(lifetime(None, None), None);
-    assert_eq!(lifetime(None, seconds(0)), None, "0 is off");
-    assert_eq!(lifetime(None, seconds(5)), seconds(5));
-    assert_eq!(lifetime(seconds(7), None), seconds(7));
-    assert_eq!(lifetime(seconds(7), seconds(5)), seconds(5));
-    assert_eq!(lifetime(seconds(3), seconds(5)), seconds(3));
+    assert_eq!(session_lifetime(None, None), None);
+    assert_eq!(session_lifetime(None, seconds(0)), None, "0 is off");
+    assert_eq!(session_lifetime(None, seconds(5)), seconds(5));
+    assert_eq!(session_lifetime(seconds(7), None), seconds(7));
+    assert_eq!(session_lifetime(seconds(7), seconds(5)), seconds(5));
+    assert_eq!(session_lifetime(seconds(3), seconds(5)), seconds(3));
     assert_eq!(
-        lifetime(seconds(0), seconds(5)),
+        session_lifetime(seconds(0), seconds(5)),
         seconds(0),
         "the token has ended"
     );
@@ -112,29 +145,29 @@ fn a_login_holds_until_the_earlier_of_both_ends() {
 
 #[test]
 fn a_request_is_admitted_by_this_table() {
-    use Admission::{Expired, LogInAgain, Serve};
+    use SessionDecision::{Expired, Reauthenticate, Serve};
     let at = |ms| Moment::from_start(Duration::from_millis(ms));
-    let standing = |ends: Option<u64>, again_at: Option<u64>| Standing {
+    let session = |expires_at: Option<u64>, last_reauth_at: Option<u64>| SaslSession {
         mechanism: Plain,
-        ends: ends.map(at),
-        again_at: again_at.map(at),
+        expires_at: expires_at.map(at),
+        last_reauth_at: last_reauth_at.map(at),
     };
-    for (ends, again_at, is_handshake, now, expected) in [
+    for (expires_at, last_reauth_at, is_handshake, now, expected) in [
         (None, None, false, 9_999, Serve),
         (None, None, true, 9_999, Serve),
         (Some(3_000), None, false, 3_000, Serve),
         (Some(3_000), None, false, 3_001, Expired),
-        (Some(3_000), None, true, 10, LogInAgain),
-        (Some(3_000), None, true, 9_000, LogInAgain),
+        (Some(3_000), None, true, 10, Reauthenticate),
+        (Some(3_000), None, true, 9_000, Reauthenticate),
         (Some(3_000), Some(2_000), true, 2_999, Serve),
-        (Some(3_000), Some(2_000), true, 3_000, LogInAgain),
+        (Some(3_000), Some(2_000), true, 3_000, Reauthenticate),
         (Some(2_500), Some(2_000), true, 2_999, Expired),
     ] {
-        let standing = standing(ends, again_at);
+        let session = session(expires_at, last_reauth_at);
         assert_eq!(
-            standing.admit(is_handshake, at(now)),
+            session.check_request(is_handshake, at(now)),
             expected,
-            "{standing:?} at {now}"
+            "{session:?} at {now}"
         );
     }
 }
@@ -143,14 +176,14 @@ fn any_mechanism() -> impl Strategy<Value = SaslMechanism> {
     prop::sample::select(SaslMechanism::ALL.to_vec())
 }
 
-fn any_frame() -> impl Strategy<Value = Heard> {
-    let framing = prop::sample::select(vec![Framing::Raw, Framing::Requests]);
+fn any_frame() -> impl Strategy<Value = FrameKind> {
+    let framing = prop::sample::select(vec![SaslFraming::Raw, SaslFraming::Requests]);
     prop_oneof![
-        Just(Heard::Versions),
-        Just(Heard::Token),
-        Just(Heard::Other),
+        Just(FrameKind::ApiVersions),
+        Just(FrameKind::Token),
+        Just(FrameKind::Other),
         (prop::option::of(any_mechanism()), framing)
-            .prop_map(|(mechanism, framing)| Heard::Handshake { mechanism, framing }),
+            .prop_map(|(mechanism, framing)| FrameKind::Handshake { mechanism, framing }),
     ]
 }
 
@@ -160,29 +193,29 @@ proptest! {
     #[test]
     fn no_token_is_judged_that_was_not_asked_for(
         frames in prop::collection::vec(any_frame(), 0..12),
-        before in prop::option::of(any_mechanism()),
+        previous in prop::option::of(any_mechanism()),
     ) {
-        let login = before.map_or_else(Login::first, Login::again);
-        let (mut welcomed, mut is_over, mut told) = (None, false, 0);
-        for (heard, step) in frames.iter().zip(steps(login, &frames)) {
-            if is_over {
-                prop_assert_eq!(step, Step::Close);
+        let sasl = previous.map_or_else(SaslServerState::initial, SaslServerState::for_reauthentication);
+        let (mut accepted, mut is_closed, mut reported) = (None, false, 0);
+        for (frame, action) in frames.iter().zip(actions(sasl, &frames)) {
+            if is_closed {
+                prop_assert_eq!(action, SaslAction::Close);
                 continue;
             }
-            match step {
-                Step::TellVersions => told += 1,
-                Step::Begin(mechanism) => {
-                    prop_assert!(welcomed.is_none());
-                    welcomed = Some(mechanism);
+            match action {
+                SaslAction::SendApiVersions => reported += 1,
+                SaslAction::AcceptMechanism(mechanism) => {
+                    prop_assert!(accepted.is_none());
+                    accepted = Some(mechanism);
                 }
-                Step::Judge => {
-                    prop_assert_eq!(*heard, Heard::Token);
-                    prop_assert!(welcomed.is_some());
-                    prop_assert!(before.is_none() || before == welcomed);
+                SaslAction::EvaluateToken => {
+                    prop_assert_eq!(*frame, FrameKind::Token);
+                    prop_assert!(accepted.is_some());
+                    prop_assert!(previous.is_none() || previous == accepted);
                 }
-                _ => is_over = true,
+                _ => is_closed = true,
             }
         }
-        prop_assert!(told <= u32::from(before.is_none()));
+        prop_assert!(reported <= u32::from(previous.is_none()));
     }
 }

@@ -20,8 +20,8 @@ fn a_forgotten_waiter_is_told_nothing() {
     let mut waiters = Waiters::default();
     waiters.add(WaiterId(1), Offset(10));
     waiters.add(WaiterId(2), Offset(10));
-    waiters.forget(WaiterId(1));
-    waiters.forget(WaiterId(7));
+    waiters.remove(WaiterId(1));
+    waiters.remove(WaiterId(7));
     assert_eq!(waiters.release(Offset(10)), [WaiterId(2)]);
     assert!(waiters.is_empty());
 }
@@ -29,17 +29,17 @@ fn a_forgotten_waiter_is_told_nothing() {
 /// F-42: the answer comes when the last partition has its outcome.
 #[test]
 fn a_request_waits_for_all_of_its_partitions() {
-    let mut pending = Pending::until(at(1000));
+    let mut pending = PendingProduce::with_deadline(at(1000));
     pending.wait_for(WaiterId(1), partition(0));
     pending.wait_for(WaiterId(2), partition(1));
 
     assert_eq!(
-        pending.completed(WaiterId(2), WaitOutcome::Replicated),
-        Verdict::Waiting
+        pending.on_completed(WaiterId(2), WaitOutcome::Replicated),
+        ProduceStatus::Waiting
     );
     assert_eq!(
-        pending.completed(WaiterId(1), WaitOutcome::Replicated),
-        Verdict::Answer
+        pending.on_completed(WaiterId(1), WaitOutcome::Replicated),
+        ProduceStatus::Complete
     );
     assert_eq!(pending.into_outcomes().len(), 2);
 }
@@ -47,16 +47,19 @@ fn a_request_waits_for_all_of_its_partitions() {
 /// F-42: if every partition failed on append there is nothing to wait for.
 #[test]
 fn a_request_that_waits_for_nothing_is_answered_at_once() {
-    assert_eq!(Pending::until(at(1000)).verdict(), Verdict::Answer);
+    assert_eq!(
+        PendingProduce::with_deadline(at(1000)).status(),
+        ProduceStatus::Complete
+    );
 }
 
 /// F-41: at the deadline, those that still wait are timed out, and the others keep their outcome.
 #[test]
 fn only_what_still_waits_is_timed_out() {
-    let mut pending = Pending::until(at(1000));
+    let mut pending = PendingProduce::with_deadline(at(1000));
     pending.wait_for(WaiterId(1), partition(0));
     pending.wait_for(WaiterId(2), partition(1));
-    let _ = pending.completed(WaiterId(1), WaitOutcome::Replicated);
+    let _ = pending.on_completed(WaiterId(1), WaitOutcome::Replicated);
 
     assert_eq!(pending.expire(at(999)), []);
     assert_eq!(
@@ -65,8 +68,8 @@ fn only_what_still_waits_is_timed_out() {
         "its replica must forget it"
     );
     assert_eq!(
-        pending.completed(WaiterId(2), WaitOutcome::Replicated),
-        Verdict::Answer,
+        pending.on_completed(WaiterId(2), WaitOutcome::Replicated),
+        ProduceStatus::Complete,
         "too late"
     );
     let outcomes = pending.into_outcomes();
@@ -77,16 +80,16 @@ fn only_what_still_waits_is_timed_out() {
 /// F-42 [L]: of a partition that stands twice in a request, the later counts, and there is one answer.
 #[test]
 fn a_partition_named_twice_waits_for_the_later() {
-    let mut pending = Pending::until(at(1000));
+    let mut pending = PendingProduce::with_deadline(at(1000));
     pending.wait_for(WaiterId(1), partition(0));
     pending.wait_for(WaiterId(2), partition(0));
 
     assert_eq!(
-        pending.completed(WaiterId(1), WaitOutcome::Replicated),
-        Verdict::Waiting
+        pending.on_completed(WaiterId(1), WaitOutcome::Replicated),
+        ProduceStatus::Waiting
     );
     assert_eq!(
-        pending.completed(WaiterId(2), WaitOutcome::Replicated),
-        Verdict::Answer
+        pending.on_completed(WaiterId(2), WaitOutcome::Replicated),
+        ProduceStatus::Complete
     );
 }

@@ -8,16 +8,16 @@ use ids::{BrokerEpoch, BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::ConfigResource;
 
-/// The configuration key of [`MinInSync`].
-const MIN_IN_SYNC_KEY: &str = "min.insync.replicas";
+/// The configuration key of [`MinIsr`].
+const MIN_ISR_CONFIG: &str = "min.insync.replicas";
 
 /// `min.insync.replicas` as configured; the effective minimum is never above the number of replicas (F-35).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct MinInSync(pub usize);
+pub struct MinIsr(pub usize);
 
 /// Whether a broker may be in the in-sync set of a partition, as its registration says (R1.34).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum IsrEligibility {
     /// Unfenced, and not about to leave.
     Active,
     /// Not trusted.
@@ -30,16 +30,16 @@ pub enum Standing {
 
 /// The registration of a broker that holds a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Registration {
+pub struct ReplicaRegistration {
     /// Its incarnation.
     pub epoch: BrokerEpoch,
     /// Whether it may be in sync.
-    pub standing: Standing,
+    pub eligibility: IsrEligibility,
 }
 
 /// One partition as the image has it, from the view of one of its replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Assignment {
+pub struct ReplicaAssignment {
     /// Which partition.
     pub partition: PartitionId,
     /// Which broker looks at it. One of `state.replicas`.
@@ -47,22 +47,27 @@ pub struct Assignment {
     /// The partition's state.
     pub state: Arc<Partition>,
     /// Effective minimum: at least 1, at most the number of replicas (F-35).
-    pub min_in_sync: MinInSync,
+    pub min_isr: MinIsr,
     /// Registrations of its replicas, `me` included; a broker that is not registered is missing.
-    pub registrations: BTreeMap<BrokerId, Registration>,
+    pub registrations: BTreeMap<BrokerId, ReplicaRegistration>,
 }
 
-impl Assignment {
+impl ReplicaAssignment {
     /// What `image` says about `partition` for `me`: nothing if there is no such partition, or `me` holds no replica of
     /// it. `configured` counts where neither the topic nor a broker resource sets the minimum.
     #[must_use]
-    pub fn of(image: &Image, partition: PartitionId, me: BrokerId, configured: MinInSync) -> Option<Self> {
+    pub fn from_image(
+        image: &Image,
+        partition: PartitionId,
+        me: BrokerId,
+        configured: MinIsr,
+    ) -> Option<Self> {
         let state = image.partition(partition)?;
         if !state.replicas.contains(&me) {
             return None;
         }
         let topic = &image.topics.get(&partition.topic)?.name;
-        let min = min_in_sync(image, topic, me, configured);
+        let min = min_isr(image, topic, me, configured);
         let registrations = state
             .replicas
             .iter()
@@ -71,7 +76,7 @@ impl Assignment {
             partition,
             me,
             state: Arc::clone(state),
-            min_in_sync: effective(
+            min_isr: effective_min_isr(
                 min,
                 state.replicas.len().saturating_sub(state.adding_replicas.len()),
             ),
@@ -81,34 +86,34 @@ impl Assignment {
 
     /// Whether `me` leads.
     #[must_use]
-    pub fn is_led_by_me(&self) -> bool {
+    pub fn is_local_leader(&self) -> bool {
         self.state.leader == Some(self.me)
     }
 }
 
 /// The minimum that can be met at all: as configured, but never more than there are replicas (F-35). Those that a
 /// reassignment adds are not counted, or writes would stop until they are copied.
-fn effective(configured: MinInSync, replicas: usize) -> MinInSync {
-    MinInSync(configured.0.min(replicas).max(1))
+fn effective_min_isr(configured: MinIsr, replicas: usize) -> MinIsr {
+    MinIsr(configured.0.min(replicas).max(1))
 }
 
 /// The registration of a broker as a peer of its replica of `partition` sees it.
 #[must_use]
-pub fn registration(image: &Image, partition: &Partition, broker: BrokerId) -> Option<Registration> {
-    image.brokers.get(&broker).map(|registered| Registration {
+pub fn registration(image: &Image, partition: &Partition, broker: BrokerId) -> Option<ReplicaRegistration> {
+    image.brokers.get(&broker).map(|registered| ReplicaRegistration {
         epoch: registered.epoch,
-        standing: match (registered.fenced, registered.in_controlled_shutdown) {
-            (true, _) => Standing::Fenced,
-            (false, true) => Standing::ShuttingDown,
-            (false, false) if !image.is_replica_online(partition, broker) => Standing::DirectoryFailed,
-            (false, false) => Standing::Active,
+        eligibility: match (registered.fenced, registered.in_controlled_shutdown) {
+            (true, _) => IsrEligibility::Fenced,
+            (false, true) => IsrEligibility::ShuttingDown,
+            (false, false) if !image.is_replica_online(partition, broker) => IsrEligibility::DirectoryFailed,
+            (false, false) => IsrEligibility::Active,
         },
     })
 }
 
 /// `min.insync.replicas` of a topic: its own value, else the broker's, else the cluster's, else `configured` (F-36).
 #[must_use]
-pub fn min_in_sync(image: &Image, topic: &str, me: BrokerId, configured: MinInSync) -> MinInSync {
+pub fn min_isr(image: &Image, topic: &str, me: BrokerId, configured: MinIsr) -> MinIsr {
     let resources = [
         ConfigResource::Topic(topic.to_owned()),
         ConfigResource::Broker(me),
@@ -116,10 +121,10 @@ pub fn min_in_sync(image: &Image, topic: &str, me: BrokerId, configured: MinInSy
     ];
     let values = resources
         .iter()
-        .filter_map(|resource| image.configs.get(resource)?.get(MIN_IN_SYNC_KEY));
+        .filter_map(|resource| image.configs.get(resource)?.get(MIN_ISR_CONFIG));
     // What cannot be a number was never accepted by the controller; a lower layer then answers.
     values
         .filter_map(|text| text.trim().parse().ok())
         .next()
-        .map_or(configured, MinInSync)
+        .map_or(configured, MinIsr)
 }

@@ -3,16 +3,16 @@
 
 use ids::{BrokerId, LeaderEpoch, Offset};
 
-use super::assignment::Standing;
+use super::assignment::IsrEligibility;
 use super::effect::Effect;
-use super::leading::Leading;
+use super::leading::LeaderState;
 use super::{Replica, Role};
 use crate::offsets::LogStart;
 use crate::produce::{WaitOutcome, WaiterId};
 
 /// Why no records are deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum DeletionRefusal {
+pub enum DeleteRecordsRefusal {
     /// Another broker leads, or nobody.
     #[error("led by {leader:?} in epoch {epoch}")]
     NotLeader {
@@ -25,54 +25,57 @@ pub enum DeletionRefusal {
     #[error("the log is offline")]
     LogOffline,
     /// Only what is committed may be deleted.
-    #[error("offset {given} is not between 0 and the watermark {watermark}")]
+    #[error("offset {given} is not between 0 and the watermark {high_watermark}")]
     OutOfRange {
         /// As given.
         given: i64,
         /// The watermark.
-        watermark: Offset,
+        high_watermark: Offset,
     },
 }
 
 /// Asks for everything up to the watermark.
-const UP_TO_WATERMARK: i64 = -1;
+const DELETE_TO_HIGH_WATERMARK: i64 = -1;
 
 impl Replica {
     /// Where the log start must go when everything before `before` is to be deleted, −1 being the watermark. It may be
     /// there already, for it never goes back.
     ///
     /// # Errors
-    /// A [`DeletionRefusal`].
-    pub fn admits_deletion(&self, before: i64) -> Result<LogStart, DeletionRefusal> {
-        let leading = match &self.role {
-            Role::Leading(leading) => leading,
-            Role::Offline(_) => return Err(DeletionRefusal::LogOffline),
-            Role::Following(_) => {
+    /// A [`DeleteRecordsRefusal`].
+    pub fn validate_delete_records(&self, before: i64) -> Result<LogStart, DeleteRecordsRefusal> {
+        let leader_state = match &self.role {
+            Role::Leader(leader_state) => leader_state,
+            Role::Offline(_) => return Err(DeleteRecordsRefusal::LogOffline),
+            Role::Follower(_) => {
                 let state = &self.assignment().state;
-                return Err(DeletionRefusal::NotLeader {
+                return Err(DeleteRecordsRefusal::NotLeader {
                     leader: state.leader,
                     epoch: state.leader_epoch,
                 });
             }
         };
-        let watermark = leading.log().watermark.0;
+        let high_watermark = leader_state.log().high_watermark.0;
         match before {
-            UP_TO_WATERMARK => Ok(LogStart(watermark)),
-            before if (0..=watermark.0).contains(&before) => Ok(LogStart(Offset(before))),
-            given => Err(DeletionRefusal::OutOfRange { given, watermark }),
+            DELETE_TO_HIGH_WATERMARK => Ok(LogStart(high_watermark)),
+            before if (0..=high_watermark.0).contains(&before) => Ok(LogStart(Offset(before))),
+            given => Err(DeleteRecordsRefusal::OutOfRange {
+                given,
+                high_watermark,
+            }),
         }
     }
 
     /// Waits until no replica that is alive holds anything before `start`; completes at once if so already. To be asked
     /// after the log start was moved here.
     #[must_use]
-    pub fn await_deletion(&mut self, waiter: WaiterId, start: LogStart) -> Vec<Effect> {
+    pub fn await_low_watermark(&mut self, waiter: WaiterId, start: LogStart) -> Vec<Effect> {
         let outcome = match &mut self.role {
-            Role::Leading(leading) => return leading.await_deletion(waiter, start),
+            Role::Leader(leader_state) => return leader_state.await_low_watermark(waiter, start),
             Role::Offline(_) => WaitOutcome::LogOffline,
-            Role::Following(following) => WaitOutcome::NotLeader {
-                leader: following.assignment.state.leader,
-                epoch: following.assignment.state.leader_epoch,
+            Role::Follower(follower_state) => WaitOutcome::NotLeader {
+                leader: follower_state.assignment.state.leader,
+                epoch: follower_state.assignment.state.leader_epoch,
             },
         };
         vec![Effect::Completed { waiter, outcome }]
@@ -83,41 +86,41 @@ impl Replica {
     #[must_use]
     pub fn low_watermark(&self) -> Option<LogStart> {
         match &self.role {
-            Role::Leading(leading) => leading.low_watermark(),
-            Role::Offline(_) | Role::Following(_) => None,
+            Role::Leader(leader_state) => leader_state.low_watermark(),
+            Role::Offline(_) | Role::Follower(_) => None,
         }
     }
 }
 
-impl Leading {
+impl LeaderState {
     fn low_watermark(&self) -> Option<LogStart> {
         let is_alive = |broker: &BrokerId| {
             let registered = self.assignment().registrations.get(broker);
-            registered.is_some_and(|registered| registered.standing != Standing::Fenced)
+            registered.is_some_and(|registered| registered.eligibility != IsrEligibility::Fenced)
         };
-        let mut least = self.log.start;
+        let mut min = self.log.start;
         for (_, progress) in self.followers().iter().filter(|(broker, _)| is_alive(broker)) {
-            least = least.min(progress.log_start?);
+            min = min.min(progress.log_start?);
         }
-        Some(least)
+        Some(min)
     }
 
-    fn await_deletion(&mut self, waiter: WaiterId, start: LogStart) -> Vec<Effect> {
+    fn await_low_watermark(&mut self, waiter: WaiterId, start: LogStart) -> Vec<Effect> {
         assert!(start <= self.log.start, "the leader itself comes first");
-        self.deletions.add(waiter, start.0);
-        self.release_deletions()
+        self.delete_records_waiters.add(waiter, start.0);
+        self.complete_delete_records()
     }
 
     /// Ends the waits that every replica has caught up with.
-    pub(super) fn release_deletions(&mut self) -> Vec<Effect> {
-        if self.deletions.is_empty() {
+    pub(super) fn complete_delete_records(&mut self) -> Vec<Effect> {
+        if self.delete_records_waiters.is_empty() {
             return Vec::new();
         }
         let Some(low) = self.low_watermark() else {
             return Vec::new();
         };
         let outcome = WaitOutcome::Replicated;
-        let released = self.deletions.release(low.0).into_iter();
+        let released = self.delete_records_waiters.release(low.0).into_iter();
         released
             .map(|waiter| Effect::Completed { waiter, outcome })
             .collect()

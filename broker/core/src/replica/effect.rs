@@ -2,7 +2,7 @@
 
 use ids::{BrokerId, LeaderEpoch};
 
-use super::in_sync::Proposal;
+use super::in_sync::IsrProposal;
 use crate::offsets::{HighWatermark, LogEnd, LogStart};
 use crate::produce::{WaitOutcome, WaiterId};
 
@@ -28,7 +28,7 @@ pub enum Effect {
     /// Fetch no more. Nothing that is still on its way may be appended.
     StopFetching,
     /// Consumers may see everything below: publish, save with the next checkpoint, wake consumers (F-14).
-    WatermarkMoved {
+    HighWatermarkMoved {
         /// The new watermark.
         to: HighWatermark,
     },
@@ -38,11 +38,11 @@ pub enum Effect {
         to: LogStart,
     },
     /// Ask the controller for another in-sync set. Never given up: the answer must come back (F-32, R3.56).
-    ProposeIsr(Proposal),
+    ProposeIsr(IsrProposal),
     /// The confirmed in-sync set is another one.
-    InSyncChanged {
+    IsrChanged {
         /// The members now.
-        in_sync: Vec<BrokerId>,
+        isr: Vec<BrokerId>,
     },
     /// A wait of an acks=all produce is over.
     Completed {

@@ -1,25 +1,25 @@
 //! A replica that takes what the leader has.
 
-use super::assignment::Assignment;
+use super::assignment::ReplicaAssignment;
 use super::effect::Effect;
-use crate::offsets::{HighWatermark, LogFacts, LogStart};
+use crate::offsets::{HighWatermark, LogOffsets, LogStart};
 
 /// The state of a follower.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Following {
-    pub(super) assignment: Assignment,
-    pub(super) log: LogFacts,
+pub struct FollowerState {
+    pub(super) assignment: ReplicaAssignment,
+    pub(super) log: LogOffsets,
 }
 
-impl Following {
+impl FollowerState {
     /// What the log of this replica is known to hold.
     #[must_use]
-    pub fn log(&self) -> LogFacts {
+    pub fn log(&self) -> LogOffsets {
         self.log
     }
 
     /// Begins to fetch, or stops if nobody leads.
-    pub(super) fn fetch(&self) -> Vec<Effect> {
+    pub(super) fn fetch_effects(&self) -> Vec<Effect> {
         let state = &self.assignment.state;
         vec![match state.leader {
             Some(leader) => Effect::StartFetching {
@@ -32,27 +32,32 @@ impl Following {
     }
 
     /// Takes in what the image says now.
-    pub(super) fn assigned(&mut self, new: Assignment) -> Vec<Effect> {
-        let held = &self.assignment.state;
-        let same_leadership = held.leader == new.state.leader && held.leader_epoch == new.state.leader_epoch;
+    pub(super) fn apply_assignment(&mut self, new: ReplicaAssignment) -> Vec<Effect> {
+        let current = &self.assignment.state;
+        let same_leadership =
+            current.leader == new.state.leader && current.leader_epoch == new.state.leader_epoch;
         self.assignment = new;
         if same_leadership {
             return Vec::new();
         }
-        let mut effects = self.fetch();
+        let mut effects = self.fetch_effects();
         effects.push(Effect::RoleChanged);
         effects
     }
 
     /// Takes over what the leader said of its own log (F-25).
-    pub(super) fn leader_said(&mut self, watermark: HighWatermark, log_start: LogStart) -> Vec<Effect> {
+    pub(super) fn apply_leader_offsets(
+        &mut self,
+        high_watermark: HighWatermark,
+        log_start: LogStart,
+    ) -> Vec<Effect> {
         let mut effects = Vec::new();
-        let known = HighWatermark(watermark.0.min(self.log.end.0));
-        if self.log.watermark < known {
-            self.log.watermark = known;
-            effects.push(Effect::WatermarkMoved { to: known });
+        let known = HighWatermark(high_watermark.0.min(self.log.end.0));
+        if self.log.high_watermark < known {
+            self.log.high_watermark = known;
+            effects.push(Effect::HighWatermarkMoved { to: known });
         }
-        let start = LogStart(log_start.0.min(self.log.watermark.0));
+        let start = LogStart(log_start.0.min(self.log.high_watermark.0));
         if self.log.start < start {
             self.log.start = start;
             effects.push(Effect::LogStartMoved { to: start });

@@ -9,7 +9,7 @@ use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 /// A wish of the leader for the in-sync set (R3.50). The recovery state that goes with it is always *recovered*: a
 /// leader does nothing special after an unclean election (R3.18).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Proposal {
+pub struct IsrProposal {
     /// Which partition.
     pub partition: PartitionId,
     /// The leadership under which it is made.
@@ -17,12 +17,12 @@ pub struct Proposal {
     /// The state of the partition on which it builds.
     pub partition_epoch: PartitionEpoch,
     /// Every member, the leader included.
-    pub in_sync: Vec<Member>,
+    pub isr: Vec<IsrMember>,
 }
 
 /// A member of a proposed in-sync set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Member {
+pub struct IsrMember {
     /// Which broker.
     pub broker: BrokerId,
     /// The incarnation that fetched; unknown before its first fetch of this leadership (`-1` on the wire).
@@ -31,13 +31,13 @@ pub struct Member {
 
 /// The controller's state of a partition after an accepted proposal (R3.53).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PartitionState {
+pub struct LeaderAndIsr {
     /// Who leads.
     pub leader: Option<BrokerId>,
     /// Under which epoch.
     pub leader_epoch: LeaderEpoch,
     /// The confirmed in-sync set.
-    pub in_sync: Vec<BrokerId>,
+    pub isr: Vec<BrokerId>,
     /// The epoch of this state.
     pub epoch: PartitionEpoch,
 }
@@ -67,48 +67,49 @@ pub enum IsrRefusal {
 
 /// The answer to one proposal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct IsrAnswer {
+pub struct AlterPartitionResult {
     /// The leadership of the proposal.
     pub leader_epoch: LeaderEpoch,
     /// The partition epoch of the proposal.
     pub partition_epoch: PartitionEpoch,
     /// What the controller said.
-    pub outcome: Result<PartitionState, IsrRefusal>,
+    pub outcome: Result<LeaderAndIsr, IsrRefusal>,
 }
 
 /// A leader's in-sync set. Confirmed members never include the same broker twice.
 #[derive(Clone, PartialEq, Eq)]
-pub struct InSync {
+#[doc(alias = "PartitionState")]
+pub struct Isr {
     confirmed: Vec<BrokerId>,
-    change: Change,
+    pending: PendingIsrChange,
 }
 
 /// The change that is on its way.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Change {
+enum PendingIsrChange {
     None,
     /// These would join.
-    Expanding(Vec<BrokerId>, Progress),
+    Expanding(Vec<BrokerId>, ChangeStatus),
     /// These would leave.
-    Shrinking(Vec<BrokerId>, Progress),
+    Shrinking(Vec<BrokerId>, ChangeStatus),
 }
 
 /// How far a change has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Progress {
+enum ChangeStatus {
     /// Proposed, not answered.
-    Asked,
+    InFlight,
     /// Refused for a reason that only newer metadata can settle: it may even have been carried out (R3.56).
     AwaitingMetadata,
 }
 
-impl InSync {
+impl Isr {
     /// A confirmed set without a change under way.
     #[must_use]
     pub fn confirmed(members: Vec<BrokerId>) -> Self {
         Self {
             confirmed: members,
-            change: Change::None,
+            pending: PendingIsrChange::None,
         }
     }
 
@@ -121,9 +122,9 @@ impl InSync {
 
     /// Everyone who is, or may already be, in sync (F-32).
     pub fn maximal(&self) -> impl Iterator<Item = BrokerId> {
-        let joining: &[BrokerId] = match &self.change {
-            Change::Expanding(joining, _) => joining,
-            Change::None | Change::Shrinking(..) => &[],
+        let joining: &[BrokerId] = match &self.pending {
+            PendingIsrChange::Expanding(joining, _) => joining,
+            PendingIsrChange::None | PendingIsrChange::Shrinking(..) => &[],
         };
         self.confirmed.iter().chain(joining).copied()
     }
@@ -136,74 +137,78 @@ impl InSync {
 
     /// Whether nothing is under way, so that a change may be proposed.
     #[must_use]
-    pub fn is_settled(&self) -> bool {
-        self.change == Change::None
+    pub fn is_committed(&self) -> bool {
+        self.pending == PendingIsrChange::None
     }
 
     /// Proposes that `joining` become members; returns the set to propose.
     pub(super) fn expand(&mut self, joining: Vec<BrokerId>) -> Vec<BrokerId> {
-        assert!(self.is_settled(), "one change of an in-sync set at a time");
+        assert!(self.is_committed(), "one change of an in-sync set at a time");
         assert!(
             joining.iter().all(|broker| !self.confirmed.contains(broker)),
             "only who is outside can join"
         );
-        let wished = self.confirmed.iter().chain(&joining).copied().collect();
-        self.change = Change::Expanding(joining, Progress::Asked);
-        wished
+        let proposed_isr = self.confirmed.iter().chain(&joining).copied().collect();
+        self.pending = PendingIsrChange::Expanding(joining, ChangeStatus::InFlight);
+        proposed_isr
     }
 
     /// Proposes that `leaving` be dropped; returns the set to propose.
     pub(super) fn shrink(&mut self, leaving: Vec<BrokerId>) -> Vec<BrokerId> {
-        assert!(self.is_settled(), "one change of an in-sync set at a time");
-        let wished = self
+        assert!(self.is_committed(), "one change of an in-sync set at a time");
+        let proposed_isr = self
             .confirmed
             .iter()
             .copied()
             .filter(|broker| !leaving.contains(broker))
             .collect();
-        self.change = Change::Shrinking(leaving, Progress::Asked);
-        wished
+        self.pending = PendingIsrChange::Shrinking(leaving, ChangeStatus::InFlight);
+        proposed_isr
     }
 
     /// The set that is proposed and not answered yet.
-    pub(super) fn asked(&self) -> Option<Vec<BrokerId>> {
-        match &self.change {
-            Change::Expanding(_, Progress::Asked) => Some(self.maximal().collect()),
-            Change::Shrinking(leaving, Progress::Asked) => Some(
+    pub(super) fn in_flight(&self) -> Option<Vec<BrokerId>> {
+        match &self.pending {
+            PendingIsrChange::Expanding(_, ChangeStatus::InFlight) => Some(self.maximal().collect()),
+            PendingIsrChange::Shrinking(leaving, ChangeStatus::InFlight) => Some(
                 self.confirmed
                     .iter()
                     .copied()
                     .filter(|broker| !leaving.contains(broker))
                     .collect(),
             ),
-            Change::None | Change::Expanding(..) | Change::Shrinking(..) => None,
+            PendingIsrChange::None | PendingIsrChange::Expanding(..) | PendingIsrChange::Shrinking(..) => {
+                None
+            }
         }
     }
 
     /// Back to the confirmed set: the proposal was refused before anything was written.
     pub(super) fn revert(&mut self) {
-        self.change = Change::None;
+        self.pending = PendingIsrChange::None;
     }
 
     /// Keeps the maximal set until newer metadata tells what became of the change.
     pub(super) fn await_metadata(&mut self) {
-        if let Change::Expanding(_, progress) | Change::Shrinking(_, progress) = &mut self.change {
-            *progress = Progress::AwaitingMetadata;
+        if let PendingIsrChange::Expanding(_, status) | PendingIsrChange::Shrinking(_, status) =
+            &mut self.pending
+        {
+            *status = ChangeStatus::AwaitingMetadata;
         }
     }
 }
 
-impl fmt::Debug for InSync {
+impl fmt::Debug for Isr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
             "{:?}",
             self.confirmed.iter().map(|broker| broker.0).collect::<Vec<_>>()
         )?;
-        match &self.change {
-            Change::None => Ok(()),
-            Change::Expanding(joining, progress) => write!(f, " + {joining:?} {progress:?}"),
-            Change::Shrinking(leaving, progress) => write!(f, " - {leaving:?} {progress:?}"),
+        match &self.pending {
+            PendingIsrChange::None => Ok(()),
+            PendingIsrChange::Expanding(joining, status) => write!(f, " + {joining:?} {status:?}"),
+            PendingIsrChange::Shrinking(leaving, status) => write!(f, " - {leaving:?} {status:?}"),
         }
     }
 }

@@ -9,72 +9,72 @@ use std::time::Duration;
 
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionEpoch};
 
-use super::assignment::{Assignment, Standing};
+use super::assignment::{IsrEligibility, ReplicaAssignment};
 use super::effect::Effect;
-use super::in_sync::{InSync, IsrAnswer, IsrRefusal, Member, PartitionState, Proposal};
-use super::progress::{FollowerFetch, FollowerRefusal, Progress};
+use super::in_sync::{AlterPartitionResult, Isr, IsrMember, IsrProposal, IsrRefusal, LeaderAndIsr};
+use super::progress::{FollowerFetch, FollowerProgress, FollowerRefusal};
 use crate::mutants::{self, Mutant};
-use crate::offsets::{HighWatermark, LogEnd, LogFacts};
+use crate::offsets::{HighWatermark, LogEnd, LogOffsets};
 use crate::produce::{Acks, ProduceRefusal, WaitOutcome, WaiterId, Waiters};
 
 /// A follower that is not in sync, and no longer catches up, is waited for so long: it may not be able to write.
-const JOINING_LAG_MAX: Duration = Duration::from_secs(1);
+const ISR_EXPAND_LAG_MAX: Duration = Duration::from_secs(1);
 
 /// The state of a leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Leading {
-    assignment: Assignment,
-    pub(super) log: LogFacts,
+pub struct LeaderState {
+    assignment: ReplicaAssignment,
+    pub(super) log: LogOffsets,
     /// Where the log ended when this leadership began.
     epoch_start: LogEnd,
-    in_sync: InSync,
+    isr: Isr,
     /// The newest partition epoch known, from the image or from an answer of the controller (R5.54).
     partition_epoch: PartitionEpoch,
     /// Every replica but this one.
-    followers: BTreeMap<BrokerId, Progress>,
+    followers: BTreeMap<BrokerId, FollowerProgress>,
     waiters: Waiters,
     /// Requests to delete records, by the log start that every replica must have reached. Apart, for they are rare.
-    pub(super) deletions: Box<Waiters>,
+    pub(super) delete_records_waiters: Box<Waiters>,
     lag_max: Duration,
     next_shrink_check: Moment,
 }
 
-impl Leading {
+impl LeaderState {
     /// Begins to lead: the epoch is written at the log's end, and nothing that an earlier leadership learned of the
     /// followers counts any longer (F-37).
     pub(super) fn start(
-        assignment: Assignment,
-        log: LogFacts,
+        assignment: ReplicaAssignment,
+        log: LogOffsets,
         lag_max: Duration,
         at: Moment,
     ) -> (Self, Vec<Effect>) {
-        let mut leading = Self {
-            in_sync: InSync::confirmed(assignment.state.isr.clone()),
+        let mut leader_state = Self {
+            isr: Isr::confirmed(assignment.state.isr.clone()),
             partition_epoch: assignment.state.epoch,
             followers: followers(&assignment, at),
             epoch_start: log.end,
             log,
             waiters: Waiters::default(),
-            deletions: Box::default(),
+            delete_records_waiters: Box::default(),
             lag_max,
             next_shrink_check: at.after(lag_max / 2),
             assignment,
         };
-        let mut effects = leading.epoch_started();
-        effects.extend(leading.advance_watermark(at));
-        (leading, effects)
+        let mut effects = leader_state.epoch_started();
+        effects.extend(leader_state.advance_high_watermark(at));
+        (leader_state, effects)
     }
 
     /// Leads again under a newer epoch without having followed in between: the log was not touched by anyone else, so
     /// those who wait go on waiting.
-    pub(super) fn restarted(&mut self, new: Assignment, at: Moment) -> Vec<Effect> {
-        self.in_sync = InSync::confirmed(new.state.isr.clone());
+    pub(super) fn bump_leader_epoch(&mut self, new: ReplicaAssignment, at: Moment) -> Vec<Effect> {
+        self.isr = Isr::confirmed(new.state.isr.clone());
         self.partition_epoch = new.state.epoch;
         self.followers = followers(&new, at);
         self.epoch_start = self.log.end;
         self.assignment = new;
         let mut effects = self.epoch_started();
-        effects.extend(self.advance_watermark(at));
+        effects.extend(self.advance_high_watermark(at));
         effects
     }
 
@@ -90,42 +90,42 @@ impl Leading {
     }
 
     /// Whether `new` leaves this leadership as it is: the same one, or an older state than is known (R5.54).
-    pub(super) fn keeps_leading(&self, new: &Assignment) -> bool {
+    pub(super) fn is_same_leadership(&self, new: &ReplicaAssignment) -> bool {
         new.state.epoch < self.partition_epoch
-            || new.is_led_by_me() && new.state.leader_epoch == self.assignment.state.leader_epoch
+            || new.is_local_leader() && new.state.leader_epoch == self.assignment.state.leader_epoch
     }
 
     /// Takes in what the image says of the same leadership. The peers' registrations and the minimum always count; the
     /// partition's own state only if it is newer than what is known. An equal one says nothing new, and a change that
     /// is on its way stays on its way.
-    pub(super) fn refreshed(&mut self, new: Assignment, at: Moment) -> Vec<Effect> {
+    pub(super) fn update_assignment(&mut self, new: ReplicaAssignment, at: Moment) -> Vec<Effect> {
         let mut effects = Vec::new();
         let newer = self.partition_epoch < new.state.epoch;
         self.assignment.registrations.clone_from(&new.registrations);
-        self.assignment.min_in_sync = new.min_in_sync;
+        self.assignment.min_isr = new.min_isr;
         if newer {
-            let before = self.in_sync.members().to_vec();
-            self.in_sync = InSync::confirmed(new.state.isr.clone());
+            let before = self.isr.members().to_vec();
+            self.isr = Isr::confirmed(new.state.isr.clone());
             self.partition_epoch = new.state.epoch;
-            self.keep_followers_of(&new);
+            self.update_followers(&new);
             for broker in before.iter().filter(|id| !new.state.isr.contains(id)) {
                 if let Some(progress) = self.followers.get_mut(broker) {
-                    progress.put_out();
+                    progress.reset_caught_up();
                 }
             }
             self.assignment = new;
-            if self.in_sync.members() != before {
-                effects.push(Effect::InSyncChanged {
-                    in_sync: self.in_sync.members().to_vec(),
+            if self.isr.members() != before {
+                effects.push(Effect::IsrChanged {
+                    isr: self.isr.members().to_vec(),
                 });
             }
         }
-        effects.extend(self.advance_watermark(at));
+        effects.extend(self.advance_high_watermark(at));
         effects
     }
 
     /// Replicas may come and go within one leadership (R3.61).
-    fn keep_followers_of(&mut self, new: &Assignment) {
+    fn update_followers(&mut self, new: &ReplicaAssignment) {
         let others = || {
             new.state
                 .replicas
@@ -141,31 +141,31 @@ impl Leading {
     }
 
     /// The leadership is over: everyone who waits is told (F-38).
-    pub(super) fn ended(mut self, outcome: WaitOutcome) -> Vec<Effect> {
-        let told = self
+    pub(super) fn resign(mut self, outcome: WaitOutcome) -> Vec<Effect> {
+        let completions = self
             .waiters
             .drain()
             .into_iter()
-            .chain(self.deletions.drain())
+            .chain(self.delete_records_waiters.drain())
             .map(|waiter| Effect::Completed { waiter, outcome });
-        std::iter::once(Effect::RoleChanged).chain(told).collect()
+        std::iter::once(Effect::RoleChanged).chain(completions).collect()
     }
 
-    pub(super) fn appended(&mut self, end: LogEnd, at: Moment) -> Vec<Effect> {
+    pub(super) fn on_appended(&mut self, end: LogEnd, at: Moment) -> Vec<Effect> {
         assert!(self.log.end <= end, "an append never shortens a log");
         self.log.end = end;
-        self.advance_watermark(at)
+        self.advance_high_watermark(at)
     }
 
-    pub(super) fn follower_fetched(
+    pub(super) fn on_follower_fetch(
         &mut self,
         follower: BrokerId,
         fetch: FollowerFetch,
     ) -> Result<Vec<Effect>, FollowerRefusal> {
-        let held = self.assignment.state.leader_epoch;
-        if fetch.leader_epoch != held {
-            return Err(FollowerRefusal::OtherLeadership {
-                held,
+        let current = self.assignment.state.leader_epoch;
+        if fetch.leader_epoch != current {
+            return Err(FollowerRefusal::LeaderEpochMismatch {
+                current,
                 given: fetch.leader_epoch,
             });
         }
@@ -178,49 +178,49 @@ impl Leading {
             && given < registered.epoch
         {
             return Err(FollowerRefusal::StaleBrokerEpoch {
-                held: registered.epoch,
+                current: registered.epoch,
                 given,
             });
         }
-        progress.fetched(fetch);
-        let mut effects = self.expand_by(follower);
-        effects.extend(self.advance_watermark(fetch.at));
-        effects.extend(self.release_deletions());
+        progress.update_fetch_state(fetch);
+        let mut effects = self.maybe_expand_isr(follower);
+        effects.extend(self.advance_high_watermark(fetch.at));
+        effects.extend(self.complete_delete_records());
         Ok(effects)
     }
 
     /// Asks for `follower` to join, if it holds everything that is committed and everything below this leadership, and
     /// its incarnation may be in sync (F-31, R3.57).
-    fn expand_by(&mut self, follower: BrokerId) -> Vec<Effect> {
+    fn maybe_expand_isr(&mut self, follower: BrokerId) -> Vec<Effect> {
         let progress = self.followers[&follower];
-        let holds_enough = progress
+        let is_caught_up = progress
             .log_end
-            .is_some_and(|end| self.log.watermark.0 <= end.0 && self.epoch_start <= end)
+            .is_some_and(|end| self.log.high_watermark.0 <= end.0 && self.epoch_start <= end)
             || mutants::is_selected(Mutant::IsrExpandedBelowWatermark);
-        let may_join = self.in_sync.is_settled()
-            && !self.in_sync.maximal_contains(follower)
-            && self.is_eligible(follower, &progress);
-        if !(holds_enough && may_join) {
+        let can_join = self.isr.is_committed()
+            && !self.isr.maximal_contains(follower)
+            && self.is_isr_eligible(follower, &progress);
+        if !(is_caught_up && can_join) {
             return Vec::new();
         }
-        let wished = self.in_sync.expand(vec![follower]);
-        vec![self.propose(&wished)]
+        let proposed_isr = self.isr.expand(vec![follower]);
+        vec![self.propose_isr(&proposed_isr)]
     }
 
     /// Whether this incarnation of a follower may be in sync, as far as is known here (R3.57).
-    fn is_eligible(&self, follower: BrokerId, progress: &Progress) -> bool {
+    fn is_isr_eligible(&self, follower: BrokerId, progress: &FollowerProgress) -> bool {
         self.assignment
             .registrations
             .get(&follower)
             .is_some_and(|registered| {
-                registered.standing == Standing::Active
+                registered.eligibility == IsrEligibility::Active
                     && progress
                         .broker_epoch
                         .is_none_or(|fetched| fetched == registered.epoch)
             })
     }
 
-    fn propose(&self, wished: &[BrokerId]) -> Effect {
+    fn propose_isr(&self, proposed_isr: &[BrokerId]) -> Effect {
         let epoch_of = |broker: BrokerId| {
             if broker == self.assignment.me {
                 return self
@@ -233,33 +233,37 @@ impl Leading {
                 .get(&broker)
                 .and_then(|progress| progress.broker_epoch)
         };
-        let member = |broker: &BrokerId| Member {
+        let member = |broker: &BrokerId| IsrMember {
             broker: *broker,
             epoch: epoch_of(*broker),
         };
-        Effect::ProposeIsr(Proposal {
+        Effect::ProposeIsr(IsrProposal {
             partition: self.assignment.partition,
             leader_epoch: self.assignment.state.leader_epoch,
             partition_epoch: self.partition_epoch,
-            in_sync: wished.iter().map(member).collect(),
+            isr: proposed_isr.iter().map(member).collect(),
         })
     }
 
-    pub(super) fn isr_answered(&mut self, answer: IsrAnswer, at: Moment) -> Vec<Effect> {
-        let Some(asked) = self.in_sync.asked() else {
+    pub(super) fn on_alter_partition_response(
+        &mut self,
+        response: AlterPartitionResult,
+        at: Moment,
+    ) -> Vec<Effect> {
+        let Some(in_flight) = self.isr.in_flight() else {
             return Vec::new();
         };
         // What the image has said since then is newer than this answer.
-        if answer.leader_epoch != self.assignment.state.leader_epoch
-            || answer.partition_epoch != self.partition_epoch
+        if response.leader_epoch != self.assignment.state.leader_epoch
+            || response.partition_epoch != self.partition_epoch
         {
             return Vec::new();
         }
-        match answer.outcome {
-            Ok(state) => self.isr_confirmed(state, at),
+        match response.outcome {
+            Ok(state) => self.on_isr_committed(state, at),
             Err(IsrRefusal::Ineligible | IsrRefusal::NotAttempted) => {
-                self.in_sync.revert();
-                self.advance_watermark(at)
+                self.isr.revert();
+                self.advance_high_watermark(at)
             }
             Err(
                 IsrRefusal::UnknownTopic
@@ -269,35 +273,35 @@ impl Leading {
                 | IsrRefusal::Invalid
                 | IsrRefusal::NewLeaderElected,
             ) => {
-                self.in_sync.await_metadata();
+                self.isr.await_metadata();
                 Vec::new()
             }
-            Err(IsrRefusal::Unexpected) => vec![self.propose(&asked)],
+            Err(IsrRefusal::Unexpected) => vec![self.propose_isr(&in_flight)],
         }
     }
 
-    fn isr_confirmed(&mut self, state: PartitionState, at: Moment) -> Vec<Effect> {
+    fn on_isr_committed(&mut self, state: LeaderAndIsr, at: Moment) -> Vec<Effect> {
         let other_leadership = state.leader_epoch != self.assignment.state.leader_epoch
             || state.leader != Some(self.assignment.me);
         // The change may have ended a reassignment, and raised the minimum with it: only the image tells.
         if other_leadership || self.assignment.state.is_reassigning() || state.epoch < self.partition_epoch {
-            self.in_sync.await_metadata();
+            self.isr.await_metadata();
             return Vec::new();
         }
-        let changed = self.in_sync.members() != state.in_sync;
+        let changed = self.isr.members() != state.isr;
         // The image that tells of this change will not be newer than the answer, and is passed over.
         Arc::make_mut(&mut self.assignment.state)
             .isr
-            .clone_from(&state.in_sync);
-        self.in_sync = InSync::confirmed(state.in_sync);
+            .clone_from(&state.isr);
+        self.isr = Isr::confirmed(state.isr);
         self.partition_epoch = state.epoch;
         let mut effects = Vec::new();
         if changed {
-            effects.push(Effect::InSyncChanged {
-                in_sync: self.in_sync.members().to_vec(),
+            effects.push(Effect::IsrChanged {
+                isr: self.isr.members().to_vec(),
             });
         }
-        effects.extend(self.advance_watermark(at));
+        effects.extend(self.advance_high_watermark(at));
         effects
     }
 
@@ -306,50 +310,50 @@ impl Leading {
             return Vec::new();
         }
         self.next_shrink_check = now.after(self.lag_max / 2);
-        let mut effects = self.shrink(now);
-        effects.extend(self.advance_watermark(now));
+        let mut effects = self.maybe_shrink_isr(now);
+        effects.extend(self.advance_high_watermark(now));
         effects
     }
 
     /// Asks for members that fell behind to leave (F-30). The set may fall below its minimum by that: the watermark
     /// then stands still, and the controller remembers who still has everything.
-    fn shrink(&mut self, now: Moment) -> Vec<Effect> {
-        if !self.in_sync.is_settled() {
+    fn maybe_shrink_isr(&mut self, now: Moment) -> Vec<Effect> {
+        if !self.isr.is_committed() {
             return Vec::new();
         }
-        let fell_behind = |broker: &BrokerId| {
+        let is_out_of_sync = |broker: &BrokerId| {
             self.followers
                 .get(broker)
                 .is_some_and(|progress| !progress.is_caught_up(self.log.end, self.lag_max, now))
         };
         let leaving: Vec<BrokerId> = self
-            .in_sync
+            .isr
             .members()
             .iter()
             .copied()
-            .filter(fell_behind)
+            .filter(is_out_of_sync)
             .collect();
         if leaving.is_empty() {
             return Vec::new();
         }
-        let wished = self.in_sync.shrink(leaving);
-        vec![self.propose(&wished)]
+        let proposed_isr = self.isr.shrink(leaving);
+        vec![self.propose_isr(&proposed_isr)]
     }
 
     /// Moves the watermark up as far as both laws allow, and releases those who waited for it.
-    fn advance_watermark(&mut self, now: Moment) -> Vec<Effect> {
+    fn advance_high_watermark(&mut self, now: Moment) -> Vec<Effect> {
         let ignores_min = mutants::is_selected(Mutant::WatermarkIgnoresMinIsr);
-        if self.is_under_min_in_sync() && !ignores_min {
+        if self.is_under_min_isr() && !ignores_min {
             return Vec::new();
         }
-        let Some(candidate) = self.watermark_candidate(now) else {
+        let Some(candidate) = self.high_watermark_candidate(now) else {
             return Vec::new();
         };
-        if candidate <= self.log.watermark.0 {
+        if candidate <= self.log.high_watermark.0 {
             return Vec::new();
         }
         assert!(
-            ignores_min || !self.is_under_min_in_sync(),
+            ignores_min || !self.is_under_min_isr(),
             "no watermark moves below min.insync.replicas"
         );
         assert!(
@@ -357,14 +361,14 @@ impl Leading {
             "only what is written can be committed"
         );
         assert!(
-            self.is_held_in_sync(candidate),
+            self.is_replicated_to_isr(candidate),
             "no watermark passes an in-sync replica"
         );
-        self.log.watermark = HighWatermark(candidate);
-        let outcome = self.outcome_of_replicated();
+        self.log.high_watermark = HighWatermark(candidate);
+        let outcome = self.replicated_outcome();
         let released = self.waiters.release(candidate).into_iter();
-        std::iter::once(Effect::WatermarkMoved {
-            to: self.log.watermark,
+        std::iter::once(Effect::HighWatermarkMoved {
+            to: self.log.high_watermark,
         })
         .chain(released.map(|waiter| Effect::Completed { waiter, outcome }))
         .collect()
@@ -372,47 +376,48 @@ impl Leading {
 
     /// The least log end among the leader, everyone who is or may already be in sync, and whoever is about to join:
     /// caught up and eligible (F-34). Nothing while one of the first two is unknown.
-    fn watermark_candidate(&self, now: Moment) -> Option<Offset> {
-        let mut least = self.log.end;
-        let lag_max = self.lag_max.min(JOINING_LAG_MAX);
+    fn high_watermark_candidate(&self, now: Moment) -> Option<Offset> {
+        let mut min = self.log.end;
+        let lag_max = self.lag_max.min(ISR_EXPAND_LAG_MAX);
         for (broker, progress) in &self.followers {
-            let counts = self.in_sync.maximal_contains(*broker)
-                || progress.is_caught_up(self.log.end, lag_max, now) && self.is_eligible(*broker, progress);
+            let counts = self.isr.maximal_contains(*broker)
+                || progress.is_caught_up(self.log.end, lag_max, now)
+                    && self.is_isr_eligible(*broker, progress);
             if counts {
-                least = least.min(progress.log_end?);
+                min = min.min(progress.log_end?);
             }
         }
-        Some(least.0)
+        Some(min.0)
     }
 
     /// Whether everyone who is, or may already be, in sync holds everything before `offset`.
-    fn is_held_in_sync(&self, offset: Offset) -> bool {
-        self.in_sync
+    fn is_replicated_to_isr(&self, offset: Offset) -> bool {
+        self.isr
             .maximal()
             .filter_map(|member| self.followers.get(&member))
             .all(|progress| progress.log_end.is_some_and(|end| offset <= end.0))
     }
 
-    fn is_under_min_in_sync(&self) -> bool {
-        self.in_sync.members().len() < self.assignment.min_in_sync.0
+    fn is_under_min_isr(&self) -> bool {
+        self.isr.members().len() < self.assignment.min_isr.0
     }
 
-    fn outcome_of_replicated(&self) -> WaitOutcome {
-        if self.in_sync.maximal().count() < self.assignment.min_in_sync.0 {
+    fn replicated_outcome(&self) -> WaitOutcome {
+        if self.isr.maximal().count() < self.assignment.min_isr.0 {
             WaitOutcome::NotEnoughReplicasAfterAppend
         } else {
             WaitOutcome::Replicated
         }
     }
 
-    pub(super) fn admits(
+    pub(super) fn validate_append(
         &self,
         acks: Acks,
-        is_repeated: impl FnOnce() -> bool,
+        is_duplicate: impl FnOnce() -> bool,
     ) -> Result<LeaderEpoch, ProduceRefusal> {
-        let (in_sync, required) = (self.in_sync.members().len(), self.assignment.min_in_sync.0);
-        if acks == Acks::All && in_sync < required && !is_repeated() {
-            return Err(ProduceRefusal::NotEnoughReplicas { in_sync, required });
+        let (isr, required) = (self.isr.members().len(), self.assignment.min_isr.0);
+        if acks == Acks::All && isr < required && !is_duplicate() {
+            return Err(ProduceRefusal::NotEnoughReplicas { isr, required });
         }
         Ok(self.assignment.state.leader_epoch)
     }
@@ -423,28 +428,28 @@ impl Leading {
             "only what is appended can be waited for"
         );
         let waits = !mutants::is_selected(Mutant::AcknowledgedBeforeReplicated);
-        if required <= self.log.watermark.0 || !waits {
+        if required <= self.log.high_watermark.0 || !waits {
             return vec![Effect::Completed {
                 waiter,
-                outcome: self.outcome_of_replicated(),
+                outcome: self.replicated_outcome(),
             }];
         }
         self.waiters.add(waiter, required);
         Vec::new()
     }
 
-    pub(super) fn forget(&mut self, waiter: WaiterId) {
-        self.waiters.forget(waiter);
-        self.deletions.forget(waiter);
+    pub(super) fn cancel_waiter(&mut self, waiter: WaiterId) {
+        self.waiters.remove(waiter);
+        self.delete_records_waiters.remove(waiter);
     }
 
-    pub(super) fn assignment(&self) -> &Assignment {
+    pub(super) fn assignment(&self) -> &ReplicaAssignment {
         &self.assignment
     }
 
     /// What its own log holds.
     #[must_use]
-    pub fn log(&self) -> LogFacts {
+    pub fn log(&self) -> LogOffsets {
         self.log
     }
 
@@ -457,13 +462,13 @@ impl Leading {
 
     /// Who is in sync.
     #[must_use]
-    pub fn in_sync(&self) -> &InSync {
-        &self.in_sync
+    pub fn isr(&self) -> &Isr {
+        &self.isr
     }
 
     /// How far the followers are.
     #[must_use]
-    pub fn followers(&self) -> &BTreeMap<BrokerId, Progress> {
+    pub fn followers(&self) -> &BTreeMap<BrokerId, FollowerProgress> {
         &self.followers
     }
 
@@ -475,23 +480,23 @@ impl Leading {
 
     /// How many produce waits are open.
     #[must_use]
-    pub fn waiting(&self) -> usize {
+    pub fn waiter_count(&self) -> usize {
         self.waiters.len()
     }
 }
 
-fn followers(assignment: &Assignment, at: Moment) -> BTreeMap<BrokerId, Progress> {
+fn followers(assignment: &ReplicaAssignment, at: Moment) -> BTreeMap<BrokerId, FollowerProgress> {
     let state = &assignment.state;
     let others = state.replicas.iter().filter(|broker| **broker != assignment.me);
     others
         .map(|broker| {
-            let in_sync = state.isr.contains(broker);
+            let isr = state.isr.contains(broker);
             (
                 *broker,
-                if in_sync {
-                    Progress::of_in_sync_follower(at)
+                if isr {
+                    FollowerProgress::for_isr_member(at)
                 } else {
-                    Progress::default()
+                    FollowerProgress::default()
                 },
             )
         })

@@ -24,42 +24,44 @@ use std::time::Duration;
 
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 
-pub use self::assignment::{Assignment, MinInSync, Registration, Standing, min_in_sync, registration};
-pub use self::deletion::DeletionRefusal;
+pub use self::assignment::{
+    IsrEligibility, MinIsr, ReplicaAssignment, ReplicaRegistration, min_isr, registration,
+};
+pub use self::deletion::DeleteRecordsRefusal;
 pub use self::effect::Effect;
-pub use self::following::Following;
-pub use self::in_sync::{InSync, IsrAnswer, IsrRefusal, Member, PartitionState, Proposal};
-pub use self::leading::Leading;
-pub use self::progress::{FollowerFetch, FollowerRefusal, Progress};
-use crate::offsets::{HighWatermark, LogEnd, LogFacts, LogStart};
+pub use self::following::FollowerState;
+pub use self::in_sync::{AlterPartitionResult, Isr, IsrMember, IsrProposal, IsrRefusal, LeaderAndIsr};
+pub use self::leading::LeaderState;
+pub use self::progress::{FollowerFetch, FollowerProgress, FollowerRefusal};
+use crate::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
 use crate::produce::{Acks, ProduceRefusal, WaitOutcome, WaiterId};
 
 /// What a replica is at the moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
     /// There is no usable log.
-    Offline(Assignment),
+    Offline(ReplicaAssignment),
     /// This broker leads.
-    Leading(Leading),
+    Leader(LeaderState),
     /// Another broker leads, or nobody.
-    Following(Following),
+    Follower(FollowerState),
 }
 
 /// What a fetcher decided under one leadership must not be carried out under another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not following under leader epoch {given}; {held} is known")]
-pub struct NotFollowing {
+#[error("not following under leader epoch {given}; {current} is known")]
+pub struct NotFollower {
     /// Under which it was decided.
     pub given: LeaderEpoch,
     /// Known now.
-    pub held: LeaderEpoch,
+    pub current: LeaderEpoch,
 }
 
 /// What readers must see of a replica; published whenever it changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct View {
+pub struct ReplicaView {
     /// What it may serve.
-    pub serving: Serving,
+    pub serving: ServingState,
     /// Who leads.
     pub leader: Option<BrokerId>,
     /// Under which epoch.
@@ -68,25 +70,26 @@ pub struct View {
 
 /// What a replica can give to readers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Serving {
+pub enum ServingState {
     /// Nothing.
     Offline,
     /// Everything; `epoch_start` is where the present leadership began (L-49).
     Leader {
         /// The log.
-        log: LogFacts,
+        log: LogOffsets,
         /// First offset of this leadership.
         epoch_start: LogEnd,
     },
     /// What consumers may read at a follower (F-4).
     Follower {
         /// The log.
-        log: LogFacts,
+        log: LogOffsets,
     },
 }
 
 /// One partition on this broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "Partition")]
 pub struct Replica {
     partition: PartitionId,
     /// `replica.lag.time.max.ms`.
@@ -97,9 +100,9 @@ pub struct Replica {
 impl Replica {
     /// A replica whose log was opened, and what its first role asks for. `lag_max` is `replica.lag.time.max.ms`.
     #[must_use]
-    pub fn opened(
-        assignment: Assignment,
-        log: LogFacts,
+    pub fn open(
+        assignment: ReplicaAssignment,
+        log: LogOffsets,
         lag_max: Duration,
         at: Moment,
     ) -> (Self, Vec<Effect>) {
@@ -108,13 +111,13 @@ impl Replica {
             lag_max,
             role: Role::Offline(assignment),
         };
-        let effects = replica.reopened(log, at);
+        let effects = replica.on_log_opened(log, at);
         (replica, effects)
     }
 
     /// A replica whose log could not be opened.
     #[must_use]
-    pub fn offline(assignment: Assignment, lag_max: Duration) -> Self {
+    pub fn offline(assignment: ReplicaAssignment, lag_max: Duration) -> Self {
         Self {
             partition: assignment.partition,
             lag_max,
@@ -124,96 +127,99 @@ impl Replica {
 
     /// The log of an offline replica can be used (again). Nothing happens to one that is not offline.
     #[must_use]
-    pub fn reopened(&mut self, log: LogFacts, at: Moment) -> Vec<Effect> {
+    pub fn on_log_opened(&mut self, log: LogOffsets, at: Moment) -> Vec<Effect> {
         let Role::Offline(assignment) = &self.role else {
             return Vec::new();
         };
         let assignment = assignment.clone();
-        if assignment.is_led_by_me() {
-            let (leading, effects) = Leading::start(assignment, log, self.lag_max, at);
-            self.role = Role::Leading(leading);
+        if assignment.is_local_leader() {
+            let (leader_state, effects) = LeaderState::start(assignment, log, self.lag_max, at);
+            self.role = Role::Leader(leader_state);
             return effects;
         }
-        let following = Following { assignment, log };
-        let mut effects = following.fetch();
+        let follower_state = FollowerState { assignment, log };
+        let mut effects = follower_state.fetch_effects();
         effects.push(Effect::RoleChanged);
-        self.role = Role::Following(following);
+        self.role = Role::Follower(follower_state);
         effects
     }
 
-    /// The log failed: nothing can be served until [`Self::reopened`].
+    /// The log failed: nothing can be served until [`Self::on_log_opened`].
     #[must_use]
-    pub fn log_failed(&mut self) -> Vec<Effect> {
+    pub fn on_log_failed(&mut self) -> Vec<Effect> {
         let assignment = self.assignment().clone();
         match std::mem::replace(&mut self.role, Role::Offline(assignment)) {
             Role::Offline(_) => Vec::new(),
-            Role::Leading(leading) => leading.ended(WaitOutcome::LogOffline),
-            Role::Following(_) => vec![Effect::StopFetching, Effect::RoleChanged],
+            Role::Leader(leader_state) => leader_state.resign(WaitOutcome::LogOffline),
+            Role::Follower(_) => vec![Effect::StopFetching, Effect::RoleChanged],
         }
     }
 
     /// The replica leaves this broker.
     #[must_use]
-    pub fn removed(self) -> Vec<Effect> {
+    pub fn remove(self) -> Vec<Effect> {
         match self.role {
             Role::Offline(_) => Vec::new(),
-            Role::Leading(leading) => leading.ended(WaitOutcome::Gone),
-            Role::Following(_) => vec![Effect::StopFetching, Effect::RoleChanged],
+            Role::Leader(leader_state) => leader_state.resign(WaitOutcome::PartitionRemoved),
+            Role::Follower(_) => vec![Effect::StopFetching, Effect::RoleChanged],
         }
     }
 
     /// The image says this now. An older state of the partition than is known already is ignored, except for the
     /// peers' registrations that came with it (R5.54, F-37).
     #[must_use]
-    pub fn assigned(&mut self, new: Assignment, at: Moment) -> Vec<Effect> {
+    pub fn apply_assignment(&mut self, new: ReplicaAssignment, at: Moment) -> Vec<Effect> {
         assert!(
             new.partition == self.partition,
             "an assignment is for its own partition"
         );
         match &mut self.role {
-            Role::Offline(held) => {
-                if held.state.epoch <= new.state.epoch {
-                    *held = new;
+            Role::Offline(current) => {
+                if current.state.epoch <= new.state.epoch {
+                    *current = new;
                 }
                 Vec::new()
             }
-            Role::Leading(leading) if leading.keeps_leading(&new) => leading.refreshed(new, at),
-            Role::Leading(leading) if new.is_led_by_me() => leading.restarted(new, at),
-            Role::Leading(leading) => {
-                let log = leading.log();
+            Role::Leader(leader_state) if leader_state.is_same_leadership(&new) => {
+                leader_state.update_assignment(new, at)
+            }
+            Role::Leader(leader_state) if new.is_local_leader() => leader_state.bump_leader_epoch(new, at),
+            Role::Leader(leader_state) => {
+                let log = leader_state.log();
                 let outcome = WaitOutcome::NotLeader {
                     leader: new.state.leader,
                     epoch: new.state.leader_epoch,
                 };
-                let following = Following { assignment: new, log };
-                let fetch = following.fetch();
-                let Role::Leading(deposed) = std::mem::replace(&mut self.role, Role::Following(following))
+                let follower_state = FollowerState { assignment: new, log };
+                let fetch = follower_state.fetch_effects();
+                let Role::Leader(old_leader) =
+                    std::mem::replace(&mut self.role, Role::Follower(follower_state))
                 else {
                     unreachable!("the role was matched just above")
                 };
-                let mut effects = deposed.ended(outcome);
+                let mut effects = old_leader.resign(outcome);
                 effects.extend(fetch);
                 effects
             }
-            Role::Following(held) if new.state.epoch < held.assignment.state.epoch => Vec::new(),
-            Role::Following(held) if new.is_led_by_me() => {
-                let (leading, started) = Leading::start(new, held.log, self.lag_max, at);
-                self.role = Role::Leading(leading);
+            Role::Follower(current) if new.state.epoch < current.assignment.state.epoch => Vec::new(),
+            Role::Follower(current) if new.is_local_leader() => {
+                let (leader_state, started) = LeaderState::start(new, current.log, self.lag_max, at);
+                self.role = Role::Leader(leader_state);
                 std::iter::once(Effect::StopFetching).chain(started).collect()
             }
-            Role::Following(held) => held.assigned(new),
+            Role::Follower(current) => current.apply_assignment(new),
         }
     }
 
     /// The log of this broker was written to and ends at `end` now.
     #[must_use]
-    pub fn appended(&mut self, end: LogEnd, at: Moment) -> Vec<Effect> {
+    pub fn on_appended(&mut self, end: LogEnd, at: Moment) -> Vec<Effect> {
         match &mut self.role {
             Role::Offline(_) => Vec::new(),
-            Role::Leading(leading) => leading.appended(end, at),
-            Role::Following(following) => {
-                assert!(following.log.end <= end, "an append never shortens a log");
-                following.log.end = end;
+            Role::Leader(leader_state) => leader_state.on_appended(end, at),
+            Role::Follower(follower_state) => {
+                assert!(follower_state.log.end <= end, "an append never shortens a log");
+                follower_state.log.end = end;
                 Vec::new()
             }
         }
@@ -221,54 +227,55 @@ impl Replica {
 
     /// A follower cut its log back to `end`, as its leader's history asks for (F-23). The watermark goes with it: only
     /// here may it move back. A leader never truncates.
-    pub fn truncated(&mut self, end: LogEnd) {
-        let Role::Following(following) = &mut self.role else {
+    pub fn on_truncated(&mut self, end: LogEnd) {
+        let Role::Follower(follower_state) = &mut self.role else {
             assert!(
-                !matches!(self.role, Role::Leading(_)),
+                !matches!(self.role, Role::Leader(_)),
                 "a leader never truncates its log"
             );
             return;
         };
-        assert!(end <= following.log.end, "truncation never lengthens a log");
-        let log = &mut following.log;
-        *log = LogFacts {
+        assert!(end <= follower_state.log.end, "truncation never lengthens a log");
+        let log = &mut follower_state.log;
+        *log = LogOffsets {
             start: LogStart(log.start.0.min(end.0)),
             end,
-            watermark: HighWatermark(log.watermark.0.min(end.0)),
+            high_watermark: HighWatermark(log.high_watermark.0.min(end.0)),
         };
     }
 
     /// A follower dropped its whole log and begins anew where its leader's starts (F-24).
-    pub fn wiped(&mut self, start: LogStart) {
-        let Role::Following(following) = &mut self.role else {
+    pub fn on_truncated_fully(&mut self, start: LogStart) {
+        let Role::Follower(follower_state) = &mut self.role else {
             assert!(
-                !matches!(self.role, Role::Leading(_)),
+                !matches!(self.role, Role::Leader(_)),
                 "a leader never wipes its log"
             );
             return;
         };
-        following.log = LogFacts {
+        follower_state.log = LogOffsets {
             start,
             end: LogEnd(start.0),
-            watermark: HighWatermark(start.0),
+            high_watermark: HighWatermark(start.0),
         };
     }
 
     /// Old records were dropped here: retention, or a request to delete them. Never beyond the watermark.
     #[must_use]
-    pub fn log_start_moved(&mut self, start: LogStart) -> Vec<Effect> {
-        let (Role::Leading(Leading { log, .. }) | Role::Following(Following { log, .. })) = &mut self.role
+    pub fn on_log_start_moved(&mut self, start: LogStart) -> Vec<Effect> {
+        let (Role::Leader(LeaderState { log, .. }) | Role::Follower(FollowerState { log, .. })) =
+            &mut self.role
         else {
             return Vec::new();
         };
         assert!(
-            start.0 <= log.watermark.0,
+            start.0 <= log.high_watermark.0,
             "only what is committed may be dropped"
         );
         log.start = log.start.max(start);
         match &mut self.role {
-            Role::Leading(leading) => leading.release_deletions(),
-            Role::Following(_) | Role::Offline(_) => Vec::new(),
+            Role::Leader(leader_state) => leader_state.complete_delete_records(),
+            Role::Follower(_) | Role::Offline(_) => Vec::new(),
         }
     }
 
@@ -276,23 +283,31 @@ impl Replica {
     /// restart that a fetcher wants, for the role may have changed since it decided.
     ///
     /// # Errors
-    /// [`NotFollowing`] when the log is no longer that leader's to change.
-    pub fn follows(&self, leader_epoch: LeaderEpoch) -> Result<(), NotFollowing> {
+    /// [`NotFollower`] when the log is no longer that leader's to change.
+    pub fn check_follower_epoch(&self, leader_epoch: LeaderEpoch) -> Result<(), NotFollower> {
         match &self.role {
-            Role::Following(following) if following.assignment.state.leader_epoch == leader_epoch => Ok(()),
-            _ => Err(NotFollowing {
+            Role::Follower(follower_state)
+                if follower_state.assignment.state.leader_epoch == leader_epoch =>
+            {
+                Ok(())
+            }
+            _ => Err(NotFollower {
                 given: leader_epoch,
-                held: self.assignment().state.leader_epoch,
+                current: self.assignment().state.leader_epoch,
             }),
         }
     }
 
     /// After an append of what the leader sent: what it said of its own log (F-25).
     #[must_use]
-    pub fn leader_said(&mut self, watermark: HighWatermark, log_start: LogStart) -> Vec<Effect> {
+    pub fn apply_leader_offsets(
+        &mut self,
+        high_watermark: HighWatermark,
+        log_start: LogStart,
+    ) -> Vec<Effect> {
         match &mut self.role {
-            Role::Following(following) => following.leader_said(watermark, log_start),
-            Role::Offline(_) | Role::Leading(_) => Vec::new(),
+            Role::Follower(follower_state) => follower_state.apply_leader_offsets(high_watermark, log_start),
+            Role::Offline(_) | Role::Leader(_) => Vec::new(),
         }
     }
 
@@ -300,23 +315,23 @@ impl Replica {
     ///
     /// # Errors
     /// A [`FollowerRefusal`]; the replica is then unchanged.
-    pub fn follower_fetched(
+    pub fn on_follower_fetch(
         &mut self,
         follower: BrokerId,
         fetch: FollowerFetch,
     ) -> Result<Vec<Effect>, FollowerRefusal> {
         match &mut self.role {
-            Role::Leading(leading) => leading.follower_fetched(follower, fetch),
-            Role::Offline(_) | Role::Following(_) => Err(FollowerRefusal::NotLeading),
+            Role::Leader(leader_state) => leader_state.on_follower_fetch(follower, fetch),
+            Role::Offline(_) | Role::Follower(_) => Err(FollowerRefusal::NotLeader),
         }
     }
 
     /// The controller answered a proposal (F-33).
     #[must_use]
-    pub fn isr_answered(&mut self, answer: IsrAnswer, at: Moment) -> Vec<Effect> {
+    pub fn on_alter_partition_response(&mut self, response: AlterPartitionResult, at: Moment) -> Vec<Effect> {
         match &mut self.role {
-            Role::Leading(leading) => leading.isr_answered(answer, at),
-            Role::Offline(_) | Role::Following(_) => Vec::new(),
+            Role::Leader(leader_state) => leader_state.on_alter_partition_response(response, at),
+            Role::Offline(_) | Role::Follower(_) => Vec::new(),
         }
     }
 
@@ -324,8 +339,8 @@ impl Replica {
     #[must_use]
     pub fn tick(&mut self, now: Moment) -> Vec<Effect> {
         match &mut self.role {
-            Role::Leading(leading) => leading.tick(now),
-            Role::Offline(_) | Role::Following(_) => Vec::new(),
+            Role::Leader(leader_state) => leader_state.tick(now),
+            Role::Offline(_) | Role::Follower(_) => Vec::new(),
         }
     }
 
@@ -333,8 +348,8 @@ impl Replica {
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
         match &self.role {
-            Role::Leading(leading) => Some(leading.next_shrink_check()),
-            Role::Offline(_) | Role::Following(_) => None,
+            Role::Leader(leader_state) => Some(leader_state.next_shrink_check()),
+            Role::Offline(_) | Role::Follower(_) => None,
         }
     }
 
@@ -346,17 +361,17 @@ impl Replica {
     ///
     /// # Errors
     /// A [`ProduceRefusal`] with what is known here.
-    pub fn admits(
+    pub fn validate_append(
         &self,
         acks: Acks,
-        is_repeated: impl FnOnce() -> bool,
+        is_duplicate: impl FnOnce() -> bool,
     ) -> Result<LeaderEpoch, ProduceRefusal> {
         match &self.role {
             Role::Offline(_) => Err(ProduceRefusal::LogOffline),
-            Role::Leading(leading) => leading.admits(acks, is_repeated),
-            Role::Following(following) => Err(ProduceRefusal::NotLeader {
-                leader: following.assignment.state.leader,
-                epoch: following.assignment.state.leader_epoch,
+            Role::Leader(leader_state) => leader_state.validate_append(acks, is_duplicate),
+            Role::Follower(follower_state) => Err(ProduceRefusal::NotLeader {
+                leader: follower_state.assignment.state.leader,
+                epoch: follower_state.assignment.state.leader_epoch,
             }),
         }
     }
@@ -365,19 +380,19 @@ impl Replica {
     ///
     /// # Errors
     /// A [`ProduceRefusal`] with what is known here.
-    pub fn admits_under(
+    pub fn validate_append_in_epoch(
         &self,
-        under: LeaderEpoch,
+        leader_epoch: LeaderEpoch,
         acks: Acks,
-        is_repeated: impl FnOnce() -> bool,
+        is_duplicate: impl FnOnce() -> bool,
     ) -> Result<LeaderEpoch, ProduceRefusal> {
-        let admitted = self.admits(acks, is_repeated)?;
-        if admitted == under {
-            return Ok(admitted);
+        let epoch = self.validate_append(acks, is_duplicate)?;
+        if epoch == leader_epoch {
+            return Ok(epoch);
         }
         Err(ProduceRefusal::NotLeader {
             leader: self.assignment().state.leader,
-            epoch: admitted,
+            epoch,
         })
     }
 
@@ -385,11 +400,11 @@ impl Replica {
     #[must_use]
     pub fn await_replication(&mut self, waiter: WaiterId, required: Offset) -> Vec<Effect> {
         let outcome = match &mut self.role {
-            Role::Leading(leading) => return leading.await_replication(waiter, required),
+            Role::Leader(leader_state) => return leader_state.await_replication(waiter, required),
             Role::Offline(_) => WaitOutcome::LogOffline,
-            Role::Following(following) => WaitOutcome::NotLeader {
-                leader: following.assignment.state.leader,
-                epoch: following.assignment.state.leader_epoch,
+            Role::Follower(follower_state) => WaitOutcome::NotLeader {
+                leader: follower_state.assignment.state.leader,
+                epoch: follower_state.assignment.state.leader_epoch,
             },
         };
         vec![Effect::Completed { waiter, outcome }]
@@ -398,9 +413,9 @@ impl Replica {
     /// The same for what the log held already. What the watermark has passed was on enough replicas then, whoever is in sync
     /// by now: all may have been stopped at once, and a producer asks for what it never heard of.
     #[must_use]
-    pub fn await_replication_again(&mut self, waiter: WaiterId, required: Offset) -> Vec<Effect> {
-        if let Role::Leading(leading) = &self.role
-            && required <= leading.log.watermark.0
+    pub fn await_duplicate_replication(&mut self, waiter: WaiterId, required: Offset) -> Vec<Effect> {
+        if let Role::Leader(leader_state) = &self.role
+            && required <= leader_state.log.high_watermark.0
         {
             let outcome = WaitOutcome::Replicated;
             return vec![Effect::Completed { waiter, outcome }];
@@ -409,9 +424,9 @@ impl Replica {
     }
 
     /// A waiter's request was answered already: its time was over.
-    pub fn forget(&mut self, waiter: WaiterId) {
-        if let Role::Leading(leading) = &mut self.role {
-            leading.forget(waiter);
+    pub fn cancel_waiter(&mut self, waiter: WaiterId) {
+        if let Role::Leader(leader_state) = &mut self.role {
+            leader_state.cancel_waiter(waiter);
         }
     }
 
@@ -429,26 +444,28 @@ impl Replica {
 
     /// The newest assignment that counts.
     #[must_use]
-    pub fn assignment(&self) -> &Assignment {
+    pub fn assignment(&self) -> &ReplicaAssignment {
         match &self.role {
             Role::Offline(assignment) => assignment,
-            Role::Leading(leading) => leading.assignment(),
-            Role::Following(following) => &following.assignment,
+            Role::Leader(leader_state) => leader_state.assignment(),
+            Role::Follower(follower_state) => &follower_state.assignment,
         }
     }
 
     /// What readers must see.
     #[must_use]
-    pub fn view(&self) -> View {
+    pub fn view(&self) -> ReplicaView {
         let state = &self.assignment().state;
-        View {
+        ReplicaView {
             serving: match &self.role {
-                Role::Offline(_) => Serving::Offline,
-                Role::Leading(leading) => Serving::Leader {
-                    log: leading.log(),
-                    epoch_start: leading.epoch_start(),
+                Role::Offline(_) => ServingState::Offline,
+                Role::Leader(leader_state) => ServingState::Leader {
+                    log: leader_state.log(),
+                    epoch_start: leader_state.epoch_start(),
                 },
-                Role::Following(following) => Serving::Follower { log: following.log },
+                Role::Follower(follower_state) => ServingState::Follower {
+                    log: follower_state.log,
+                },
             },
             leader: state.leader,
             leader_epoch: state.leader_epoch,

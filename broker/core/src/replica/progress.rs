@@ -8,7 +8,8 @@ use crate::offsets::{LogEnd, LogStart};
 
 /// A follower's state at the leader. Everything is unknown until it fetches under the present leadership.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Progress {
+#[doc(alias = "ReplicaState")]
+pub struct FollowerProgress {
     /// Where its log ends: the offset it asked for last.
     pub log_end: Option<LogEnd>,
     /// Where its log starts, as it said last.
@@ -16,7 +17,7 @@ pub struct Progress {
     /// The incarnation that fetched last.
     pub broker_epoch: Option<BrokerEpoch>,
     /// The last time at which it is known to have held everything the leader held then.
-    caught_up_at: Option<Moment>,
+    last_caught_up_at: Option<Moment>,
     last_fetch: Option<LastFetch>,
 }
 
@@ -50,12 +51,12 @@ pub struct FollowerFetch {
 pub enum FollowerRefusal {
     /// This broker does not lead.
     #[error("not the leader")]
-    NotLeading,
+    NotLeader,
     /// The fetch was read under another leadership than this.
-    #[error("read under leader epoch {given}, {held} has begun")]
-    OtherLeadership {
+    #[error("read under leader epoch {given}, {current} has begun")]
+    LeaderEpochMismatch {
         /// Held.
-        held: LeaderEpoch,
+        current: LeaderEpoch,
         /// As given.
         given: LeaderEpoch,
     },
@@ -63,34 +64,34 @@ pub enum FollowerRefusal {
     #[error("broker {0} holds no replica")]
     NotAReplica(BrokerId),
     /// A former incarnation fetches.
-    #[error("broker epoch {given} is stale, {held} is registered")]
+    #[error("broker epoch {given} is stale, {current} is registered")]
     StaleBrokerEpoch {
         /// Registered.
-        held: BrokerEpoch,
+        current: BrokerEpoch,
         /// As given.
         given: BrokerEpoch,
     },
 }
 
-impl Progress {
+impl FollowerProgress {
     /// A follower that nothing is known of. An in-sync one counts as caught up at `at`, so that it has the whole lag
     /// time to fetch for the first time.
     #[must_use]
-    pub fn of_in_sync_follower(at: Moment) -> Self {
+    pub fn for_isr_member(at: Moment) -> Self {
         Self {
-            caught_up_at: Some(at),
+            last_caught_up_at: Some(at),
             ..Self::default()
         }
     }
 
     /// Takes in a fetch (F-29).
-    pub fn fetched(&mut self, fetch: FollowerFetch) {
+    pub fn update_fetch_state(&mut self, fetch: FollowerFetch) {
         if fetch.leader_end <= fetch.fetch_offset {
-            self.caught_up_at = self.caught_up_at.max(Some(fetch.at));
+            self.last_caught_up_at = self.last_caught_up_at.max(Some(fetch.at));
         } else if let Some(last) = self.last_fetch
             && last.leader_end <= fetch.fetch_offset
         {
-            self.caught_up_at = self.caught_up_at.max(Some(last.at));
+            self.last_caught_up_at = self.last_caught_up_at.max(Some(last.at));
         }
         self.log_end = Some(fetch.fetch_offset);
         self.log_start = Some(fetch.log_start);
@@ -102,13 +103,13 @@ impl Progress {
     }
 
     /// The controller took it out of the in-sync set: it has to show anew that it keeps up.
-    pub fn put_out(&mut self) {
-        (self.caught_up_at, self.last_fetch) = (None, None);
+    pub fn reset_caught_up(&mut self) {
+        (self.last_caught_up_at, self.last_fetch) = (None, None);
     }
 
     /// In sync: at the leader's end, or there within the last `lag_max` (F-30).
     #[must_use]
     pub fn is_caught_up(&self, leader_end: LogEnd, lag_max: Duration, now: Moment) -> bool {
-        self.log_end == Some(leader_end) || self.caught_up_at.is_some_and(|at| now.since(at) <= lag_max)
+        self.log_end == Some(leader_end) || self.last_caught_up_at.is_some_and(|at| now.since(at) <= lag_max)
     }
 }

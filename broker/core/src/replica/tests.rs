@@ -9,13 +9,13 @@ const LAG_MAX: Duration = Duration::from_secs(30);
 const ONE: WaiterId = WaiterId(1);
 
 /// Broker 1 leads, with these replicas, this log and this minimum.
-fn leader(replicas: &[i32], facts: LogFacts, min: usize) -> (Replica, Vec<Effect>) {
-    Replica::opened(assignment(1, Some(1), replicas, min), facts, LAG_MAX, at(0))
+fn leader(replicas: &[i32], offsets: LogOffsets, min: usize) -> (Replica, Vec<Effect>) {
+    Replica::open(assignment(1, Some(1), replicas, min), offsets, LAG_MAX, at(0))
 }
 
 /// Broker 2 follows broker 1.
-fn follower(facts: LogFacts) -> Replica {
-    Replica::opened(assignment(2, Some(1), &[1, 2, 3], 1), facts, LAG_MAX, at(0)).0
+fn follower(offsets: LogOffsets) -> Replica {
+    Replica::open(assignment(2, Some(1), &[1, 2, 3], 1), offsets, LAG_MAX, at(0)).0
 }
 
 /// A follower's registered incarnation fetched at this offset; the leader's log ended there.
@@ -33,15 +33,15 @@ fn fetch(follower: i32, offset: i64, leader_end: i64, milliseconds: u64) -> (Bro
 
 fn fetched(replica: &mut Replica, follower: i32, offset: i64, leader_end: i64, ms: u64) -> Vec<Effect> {
     let (follower, fetch) = fetch(follower, offset, leader_end, ms);
-    replica.follower_fetched(follower, fetch).unwrap()
+    replica.on_follower_fetch(follower, fetch).unwrap()
 }
 
 fn end(offset: i64) -> LogEnd {
     LogEnd(Offset(offset))
 }
 
-fn moved(to: i64) -> Effect {
-    Effect::WatermarkMoved {
+fn high_watermark_moved(to: i64) -> Effect {
+    Effect::HighWatermarkMoved {
         to: HighWatermark(Offset(to)),
     }
 }
@@ -57,61 +57,61 @@ fn proposal(effects: &[Effect]) -> (Vec<i32>, PartitionEpoch) {
     });
     let proposed = proposed.unwrap();
     (
-        proposed.in_sync.iter().map(|member| member.broker.0).collect(),
+        proposed.isr.iter().map(|member| member.broker.0).collect(),
         proposed.partition_epoch,
     )
 }
 
-fn accepted(in_sync: &[i32], epoch: i32) -> IsrAnswer {
-    let state = PartitionState {
+fn accepted(isr: &[i32], epoch: i32) -> AlterPartitionResult {
+    let state = LeaderAndIsr {
         leader: Some(BrokerId(1)),
         leader_epoch: LeaderEpoch(5),
-        in_sync: brokers(in_sync),
+        isr: brokers(isr),
         epoch: PartitionEpoch(epoch),
     };
-    IsrAnswer {
+    AlterPartitionResult {
         leader_epoch: LeaderEpoch(5),
         partition_epoch: PartitionEpoch(epoch - 1),
         outcome: Ok(state),
     }
 }
 
-fn refused(refusal: IsrRefusal) -> IsrAnswer {
+fn rejected(refusal: IsrRefusal) -> AlterPartitionResult {
     let (leader_epoch, partition_epoch) = (LeaderEpoch(5), PartitionEpoch(9));
-    IsrAnswer {
+    AlterPartitionResult {
         leader_epoch,
         partition_epoch,
         outcome: Err(refusal),
     }
 }
 
-fn in_sync(replica: &Replica) -> Vec<i32> {
-    let Role::Leading(leading) = replica.role() else {
+fn isr(replica: &Replica) -> Vec<i32> {
+    let Role::Leader(leader_state) = replica.role() else {
         panic!("not leading")
     };
-    leading
-        .in_sync()
+    leader_state
+        .isr()
         .members()
         .iter()
         .map(|broker| broker.0)
         .collect()
 }
 
-fn watermark(replica: &Replica) -> i64 {
+fn high_watermark(replica: &Replica) -> i64 {
     match replica.role() {
-        Role::Leading(leading) => leading.log().watermark.0.0,
-        Role::Following(following) => following.log().watermark.0.0,
+        Role::Leader(leader_state) => leader_state.log().high_watermark.0.0,
+        Role::Follower(follower_state) => follower_state.log().high_watermark.0.0,
         Role::Offline(_) => panic!("offline"),
     }
 }
 
 /// Broker 3 is out of sync: 1 and 2 are in.
-fn two_of_three(facts: LogFacts, min: usize) -> Replica {
-    let at_start = assignment(1, Some(1), &[1, 2, 3], min).then(|state| {
+fn two_of_three(offsets: LogOffsets, min: usize) -> Replica {
+    let at_start = assignment(1, Some(1), &[1, 2, 3], min).with_state(|state| {
         state.isr = brokers(&[1, 2]);
         state.epoch = PartitionEpoch(9);
     });
-    Replica::opened(at_start, facts, LAG_MAX, at(0)).0
+    Replica::open(at_start, offsets, LAG_MAX, at(0)).0
 }
 
 // --- becoming a leader -------------------------------------------------------------------------------------------
@@ -125,30 +125,34 @@ fn a_new_leader_writes_its_epoch_at_the_logs_end() {
         at: end(40),
     };
     assert_eq!(effects, [started, Effect::RoleChanged]);
-    assert_eq!(watermark(&replica), 30, "nothing is known of the followers yet");
+    assert_eq!(
+        high_watermark(&replica),
+        30,
+        "nothing is known of the followers yet"
+    );
 }
 
 /// F-37: who is alone in sync has committed what it has.
 #[test]
 fn a_single_replica_commits_at_once() {
     let (_, effects) = leader(&[1], log(40, 30), 1);
-    assert_eq!(effects.last(), Some(&moved(40)));
+    assert_eq!(effects.last(), Some(&high_watermark_moved(40)));
 }
 
 /// F-35 [L]: one replica with min.insync.replicas 2 works, for the effective minimum is 1.
 #[test]
 fn the_minimum_is_never_above_the_number_of_replicas() {
     let image = crate::testing::with_orders(crate::testing::cluster(1), &[&[1]]);
-    let seen = Assignment::of(&image, partition(0), BrokerId(1), MinInSync(2)).unwrap();
-    assert_eq!(seen.min_in_sync, MinInSync(1));
+    let seen = ReplicaAssignment::from_image(&image, partition(0), BrokerId(1), MinIsr(2)).unwrap();
+    assert_eq!(seen.min_isr, MinIsr(1));
 }
 
 #[test]
 fn a_saved_watermark_outside_of_the_log_is_brought_back_into_it() {
-    let facts = LogFacts::recovered(LogStart(Offset(10)), end(20), HighWatermark(Offset(25)));
-    assert_eq!(facts.watermark, HighWatermark(Offset(20)));
-    let facts = LogFacts::recovered(LogStart(Offset(10)), end(20), HighWatermark(Offset(5)));
-    assert_eq!(facts.watermark, HighWatermark(Offset(10)));
+    let offsets = LogOffsets::recovered(LogStart(Offset(10)), end(20), HighWatermark(Offset(25)));
+    assert_eq!(offsets.high_watermark, HighWatermark(Offset(20)));
+    let offsets = LogOffsets::recovered(LogStart(Offset(10)), end(20), HighWatermark(Offset(5)));
+    assert_eq!(offsets.high_watermark, HighWatermark(Offset(10)));
 }
 
 // --- the watermark -----------------------------------------------------------------------------------------------
@@ -162,8 +166,8 @@ fn the_watermark_is_what_every_in_sync_replica_holds() {
         [],
         "nothing is known of broker 3"
     );
-    assert_eq!(fetched(&mut replica, 3, 7, 10, 2), [moved(7)]);
-    assert_eq!(fetched(&mut replica, 3, 10, 10, 3), [moved(10)]);
+    assert_eq!(fetched(&mut replica, 3, 7, 10, 2), [high_watermark_moved(7)]);
+    assert_eq!(fetched(&mut replica, 3, 10, 10, 3), [high_watermark_moved(10)]);
 }
 
 /// F-35: with fewer in sync than required, consumers stall, and the data stays.
@@ -171,8 +175,8 @@ fn the_watermark_is_what_every_in_sync_replica_holds() {
 fn the_watermark_stands_still_below_the_minimum() {
     let mut replica = two_of_three(log(10, 4), 3);
     assert_eq!(fetched(&mut replica, 2, 10, 10, 1), []);
-    assert_eq!(replica.appended(end(12), at(2)), []);
-    assert_eq!(watermark(&replica), 4);
+    assert_eq!(replica.on_appended(end(12), at(2)), []);
+    assert_eq!(high_watermark(&replica), 4);
 }
 
 /// F-34: a caught-up follower that is about to join holds the watermark back, so that it can.
@@ -180,10 +184,10 @@ fn the_watermark_stands_still_below_the_minimum() {
 fn the_watermark_waits_for_a_caught_up_follower_that_may_join() {
     let mut replica = two_of_three(log(10, 4), 1);
     let _ = fetched(&mut replica, 2, 10, 10, 1);
-    assert_eq!(watermark(&replica), 10);
+    assert_eq!(high_watermark(&replica), 10);
     let _ = fetched(&mut replica, 3, 10, 10, 2);
-    let _ = replica.isr_answered(refused(IsrRefusal::Ineligible), at(2));
-    let _ = replica.appended(end(20), at(3));
+    let _ = replica.on_alter_partition_response(rejected(IsrRefusal::Ineligible), at(2));
+    let _ = replica.on_appended(end(20), at(3));
     assert_eq!(
         fetched(&mut replica, 2, 20, 20, 4),
         [],
@@ -192,7 +196,7 @@ fn the_watermark_waits_for_a_caught_up_follower_that_may_join() {
     let late = 1_100;
     assert_eq!(
         fetched(&mut replica, 2, 20, 20, late),
-        [moved(20)],
+        [high_watermark_moved(20)],
         "it no longer is"
     );
 }
@@ -204,18 +208,16 @@ fn a_member_counts_until_its_removal_is_confirmed() {
     let effects = replica.tick(at(31_000));
     assert_eq!(proposal(&effects), (vec![1], PartitionEpoch(9)));
     assert_eq!(
-        replica.appended(end(11), at(31_001)),
+        replica.on_appended(end(11), at(31_001)),
         [],
         "broker 2 is unknown and still in"
     );
-    let effects = replica.isr_answered(accepted(&[1], 10), at(31_002));
+    let effects = replica.on_alter_partition_response(accepted(&[1], 10), at(31_002));
     assert_eq!(
         effects,
         [
-            Effect::InSyncChanged {
-                in_sync: brokers(&[1])
-            },
-            moved(11)
+            Effect::IsrChanged { isr: brokers(&[1]) },
+            high_watermark_moved(11)
         ]
     );
 }
@@ -225,10 +227,10 @@ fn a_member_counts_until_its_removal_is_confirmed() {
 /// F-29: a fetch at the leader's end of the fetch before means that the follower was caught up then.
 #[test]
 fn a_follower_under_load_is_caught_up_as_of_its_last_fetch() {
-    let mut progress = Progress::default();
-    progress.fetched(fetch(2, 5, 10, 1000).1);
+    let mut progress = FollowerProgress::default();
+    progress.update_fetch_state(fetch(2, 5, 10, 1000).1);
     assert!(!progress.is_caught_up(end(20), Duration::from_secs(1), at(1000)));
-    progress.fetched(fetch(2, 10, 20, 2000).1);
+    progress.update_fetch_state(fetch(2, 10, 20, 2000).1);
     assert!(
         progress.is_caught_up(end(20), Duration::from_secs(1), at(2000)),
         "as of 1000"
@@ -243,16 +245,16 @@ fn a_former_incarnation_or_a_stranger_does_not_count() {
     let (id, mut stale) = fetch(2, 10, 10, 1);
     stale.broker_epoch = Some(BrokerEpoch(50));
     let refusal = FollowerRefusal::StaleBrokerEpoch {
-        held: BrokerEpoch(102),
+        current: BrokerEpoch(102),
         given: BrokerEpoch(50),
     };
-    assert_eq!(replica.follower_fetched(id, stale), Err(refusal));
-    let (stranger, known) = fetch(7, 10, 10, 1);
+    assert_eq!(replica.on_follower_fetch(id, stale), Err(refusal));
+    let (unknown, known) = fetch(7, 10, 10, 1);
     assert_eq!(
-        replica.follower_fetched(stranger, known),
-        Err(FollowerRefusal::NotAReplica(stranger))
+        replica.on_follower_fetch(unknown, known),
+        Err(FollowerRefusal::NotAReplica(unknown))
     );
-    assert_eq!(watermark(&replica), 0);
+    assert_eq!(high_watermark(&replica), 0);
 }
 
 /// What a follower held under an earlier leadership may have been cut off since.
@@ -260,14 +262,14 @@ fn a_former_incarnation_or_a_stranger_does_not_count() {
 fn a_fetch_that_was_read_under_another_leadership_does_not_count() {
     let (mut replica, _) = leader(&[1, 2], log(10, 0), 1);
     let (id, read_before) = fetch(2, 10, 10, 1);
-    let again = assignment(1, Some(1), &[1, 2], 1).then(|state| state.leader_epoch = LeaderEpoch(6));
-    let _ = replica.assigned(again, at(2));
-    let refusal = FollowerRefusal::OtherLeadership {
-        held: LeaderEpoch(6),
+    let again = assignment(1, Some(1), &[1, 2], 1).with_state(|state| state.leader_epoch = LeaderEpoch(6));
+    let _ = replica.apply_assignment(again, at(2));
+    let refusal = FollowerRefusal::LeaderEpochMismatch {
+        current: LeaderEpoch(6),
         given: LeaderEpoch(5),
     };
-    assert_eq!(replica.follower_fetched(id, read_before), Err(refusal));
-    assert_eq!(watermark(&replica), 0);
+    assert_eq!(replica.on_follower_fetch(id, read_before), Err(refusal));
+    assert_eq!(high_watermark(&replica), 0);
 }
 
 // --- the in-sync set ---------------------------------------------------------------------------------------------
@@ -277,7 +279,7 @@ fn a_fetch_that_was_read_under_another_leadership_does_not_count() {
 fn a_follower_that_holds_all_that_is_committed_is_proposed() {
     let mut replica = two_of_three(log(10, 10), 1);
     let effects = fetched(&mut replica, 3, 10, 10, 1);
-    let member = |broker: i32, epoch: Option<i64>| Member {
+    let member = |broker: i32, epoch: Option<i64>| IsrMember {
         broker: BrokerId(broker),
         epoch: epoch.map(BrokerEpoch),
     };
@@ -285,7 +287,7 @@ fn a_follower_that_holds_all_that_is_committed_is_proposed() {
         panic!("{effects:?}")
     };
     assert_eq!(
-        proposal.in_sync,
+        proposal.isr,
         [member(1, Some(101)), member(2, None), member(3, Some(103))]
     );
     assert_eq!(
@@ -311,21 +313,21 @@ fn a_follower_below_watermark_or_epoch_start_is_not_proposed() {
 /// R3.57.
 #[test]
 fn a_follower_that_is_not_active_or_not_the_registered_one_is_not_proposed() {
-    for standing in [
-        Standing::Fenced,
-        Standing::ShuttingDown,
-        Standing::DirectoryFailed,
+    for eligibility in [
+        IsrEligibility::Fenced,
+        IsrEligibility::ShuttingDown,
+        IsrEligibility::DirectoryFailed,
     ] {
         let mut replica = two_of_three(log(10, 10), 1);
-        let seen = replica.assignment().clone().standing(3, standing);
-        let _ = replica.assigned(seen, at(1));
-        assert_eq!(fetched(&mut replica, 3, 10, 10, 2), [], "{standing:?}");
+        let seen = replica.assignment().clone().with_eligibility(3, eligibility);
+        let _ = replica.apply_assignment(seen, at(1));
+        assert_eq!(fetched(&mut replica, 3, 10, 10, 2), [], "{eligibility:?}");
     }
     let mut replica = two_of_three(log(10, 10), 1);
     let (id, mut newer) = fetch(3, 10, 10, 1);
     newer.broker_epoch = Some(BrokerEpoch(500));
     assert_eq!(
-        replica.follower_fetched(id, newer),
+        replica.on_follower_fetch(id, newer),
         Ok(vec![]),
         "the image does not know it yet"
     );
@@ -336,16 +338,16 @@ fn a_follower_that_is_not_active_or_not_the_registered_one_is_not_proposed() {
 fn a_joining_follower_counts_at_once() {
     let mut replica = two_of_three(log(10, 10), 1);
     let _ = fetched(&mut replica, 3, 10, 10, 1);
-    let _ = replica.appended(end(20), at(2));
+    let _ = replica.on_appended(end(20), at(2));
     let late = 60_000; // No longer caught up, so that only membership can hold the watermark.
     assert_eq!(fetched(&mut replica, 2, 20, 20, late), []);
     assert_eq!(
-        replica.isr_answered(accepted(&[1, 2, 3], 10), at(late)),
-        [Effect::InSyncChanged {
-            in_sync: brokers(&[1, 2, 3])
+        replica.on_alter_partition_response(accepted(&[1, 2, 3], 10), at(late)),
+        [Effect::IsrChanged {
+            isr: brokers(&[1, 2, 3])
         }]
     );
-    assert_eq!(watermark(&replica), 10);
+    assert_eq!(high_watermark(&replica), 10);
 }
 
 /// F-30: every half of the lag time.
@@ -365,8 +367,11 @@ fn a_member_that_fell_behind_is_proposed_to_leave() {
 fn a_refusal_that_settles_things_reverts_and_may_be_proposed_again() {
     let mut replica = two_of_three(log(10, 10), 1);
     let _ = fetched(&mut replica, 3, 10, 10, 1);
-    assert_eq!(replica.isr_answered(refused(IsrRefusal::Ineligible), at(2)), []);
-    assert_eq!(in_sync(&replica), [1, 2]);
+    assert_eq!(
+        replica.on_alter_partition_response(rejected(IsrRefusal::Ineligible), at(2)),
+        []
+    );
+    assert_eq!(isr(&replica), [1, 2]);
     assert_eq!(proposal(&fetched(&mut replica, 3, 10, 10, 3)).0, [1, 2, 3]);
 }
 
@@ -383,11 +388,11 @@ fn a_refusal_that_settles_nothing_waits_for_metadata() {
     ] {
         let mut replica = two_of_three(log(10, 10), 1);
         let _ = fetched(&mut replica, 3, 10, 10, 1);
-        assert_eq!(replica.isr_answered(refused(refusal), at(2)), []);
-        let Role::Leading(leading) = replica.role() else {
+        assert_eq!(replica.on_alter_partition_response(rejected(refusal), at(2)), []);
+        let Role::Leader(leader_state) = replica.role() else {
             panic!()
         };
-        assert!(leading.in_sync().maximal_contains(BrokerId(3)), "{refusal:?}");
+        assert!(leader_state.isr().maximal_contains(BrokerId(3)), "{refusal:?}");
         assert_eq!(
             fetched(&mut replica, 3, 10, 10, 3),
             [],
@@ -395,17 +400,17 @@ fn a_refusal_that_settles_nothing_waits_for_metadata() {
         );
         // The same partition epoch, seen again because a peer changed, settles nothing either.
         let same = replica.assignment().clone();
-        let _ = replica.assigned(same.clone(), at(4));
-        let Role::Leading(leading) = replica.role() else {
+        let _ = replica.apply_assignment(same.clone(), at(4));
+        let Role::Leader(leader_state) = replica.role() else {
             panic!()
         };
-        assert!(leading.in_sync().maximal_contains(BrokerId(3)), "{refusal:?}");
+        assert!(leader_state.isr().maximal_contains(BrokerId(3)), "{refusal:?}");
 
-        let newer = same.then(|state| state.isr = brokers(&[1, 2, 3]));
+        let newer = same.with_state(|state| state.isr = brokers(&[1, 2, 3]));
         assert_eq!(
-            replica.assigned(newer, at(5)),
-            [Effect::InSyncChanged {
-                in_sync: brokers(&[1, 2, 3])
+            replica.apply_assignment(newer, at(5)),
+            [Effect::IsrChanged {
+                isr: brokers(&[1, 2, 3])
             }]
         );
     }
@@ -417,7 +422,7 @@ fn an_unexpected_refusal_is_answered_with_the_same_proposal() {
     let mut replica = two_of_three(log(10, 10), 1);
     let first = fetched(&mut replica, 3, 10, 10, 1);
     assert_eq!(
-        replica.isr_answered(refused(IsrRefusal::Unexpected), at(2)),
+        replica.on_alter_partition_response(rejected(IsrRefusal::Unexpected), at(2)),
         first
     );
 }
@@ -428,9 +433,9 @@ fn an_image_older_than_the_last_answer_does_not_count() {
     let mut replica = two_of_three(log(10, 10), 1);
     let seen = replica.assignment().clone();
     let _ = fetched(&mut replica, 3, 10, 10, 1);
-    let _ = replica.isr_answered(accepted(&[1, 2, 3], 10), at(2));
-    assert_eq!(replica.assigned(seen, at(3)), []);
-    assert_eq!(in_sync(&replica), [1, 2, 3]);
+    let _ = replica.on_alter_partition_response(accepted(&[1, 2, 3], 10), at(2));
+    assert_eq!(replica.apply_assignment(seen, at(3)), []);
+    assert_eq!(isr(&replica), [1, 2, 3]);
 }
 
 /// F-33: what the image said meanwhile is newer.
@@ -441,10 +446,13 @@ fn an_answer_older_than_the_image_does_not_count() {
     let newer = replica
         .assignment()
         .clone()
-        .then(|state| state.isr = brokers(&[1]));
-    let _ = replica.assigned(newer, at(2));
-    assert_eq!(replica.isr_answered(accepted(&[1, 2, 3], 10), at(3)), []);
-    assert_eq!(in_sync(&replica), [1]);
+        .with_state(|state| state.isr = brokers(&[1]));
+    let _ = replica.apply_assignment(newer, at(2));
+    assert_eq!(
+        replica.on_alter_partition_response(accepted(&[1, 2, 3], 10), at(3)),
+        []
+    );
+    assert_eq!(isr(&replica), [1]);
 }
 
 // --- acks=all ----------------------------------------------------------------------------------------------------
@@ -453,33 +461,33 @@ fn an_answer_older_than_the_image_does_not_count() {
 #[test]
 fn acks_all_needs_enough_in_sync_replicas() {
     let replica = two_of_three(log(10, 4), 3);
-    let refusal = ProduceRefusal::NotEnoughReplicas {
-        in_sync: 2,
-        required: 3,
-    };
-    assert_eq!(replica.admits(Acks::All, || false), Err(refusal));
-    assert_eq!(replica.admits(Acks::All, || true), Ok(LeaderEpoch(5)));
-    assert_eq!(replica.admits(Acks::Leader, || false), Ok(LeaderEpoch(5)));
-    assert_eq!(replica.admits(Acks::Nothing, || false), Ok(LeaderEpoch(5)));
+    let refusal = ProduceRefusal::NotEnoughReplicas { isr: 2, required: 3 };
+    assert_eq!(replica.validate_append(Acks::All, || false), Err(refusal));
+    assert_eq!(replica.validate_append(Acks::All, || true), Ok(LeaderEpoch(5)));
+    assert_eq!(
+        replica.validate_append(Acks::Leader, || false),
+        Ok(LeaderEpoch(5))
+    );
+    assert_eq!(replica.validate_append(Acks::None, || false), Ok(LeaderEpoch(5)));
 }
 
 /// F-41.
 #[test]
 fn acks_all_is_answered_when_the_watermark_covers_it() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
-    let _ = replica.appended(end(12), at(1));
+    let _ = replica.on_appended(end(12), at(1));
     assert_eq!(replica.await_replication(ONE, Offset(12)), []);
-    assert_eq!(fetched(&mut replica, 2, 11, 12, 2), [moved(11)]);
+    assert_eq!(fetched(&mut replica, 2, 11, 12, 2), [high_watermark_moved(11)]);
     assert_eq!(
         fetched(&mut replica, 2, 12, 12, 3),
-        [moved(12), completed(WaitOutcome::Replicated)]
+        [high_watermark_moved(12), completed(WaitOutcome::Replicated)]
     );
 }
 
 #[test]
 fn acks_all_of_a_single_replica_never_waits() {
     let (mut replica, _) = leader(&[1], log(10, 10), 1);
-    assert_eq!(replica.appended(end(12), at(1)), [moved(12)]);
+    assert_eq!(replica.on_appended(end(12), at(1)), [high_watermark_moved(12)]);
     assert_eq!(
         replica.await_replication(ONE, Offset(12)),
         [completed(WaitOutcome::Replicated)]
@@ -490,21 +498,19 @@ fn acks_all_of_a_single_replica_never_waits() {
 #[test]
 fn a_waiter_whose_in_sync_set_shrinks_goes_on_waiting() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
-    let _ = replica.appended(end(12), at(1));
+    let _ = replica.on_appended(end(12), at(1));
     let _ = replica.await_replication(ONE, Offset(12));
     let shrunk = replica
         .assignment()
         .clone()
-        .then(|state| state.isr = brokers(&[1]));
+        .with_state(|state| state.isr = brokers(&[1]));
     assert_eq!(
-        replica.assigned(shrunk, at(2)),
-        [Effect::InSyncChanged {
-            in_sync: brokers(&[1])
-        }]
+        replica.apply_assignment(shrunk, at(2)),
+        [Effect::IsrChanged { isr: brokers(&[1]) }]
     );
-    replica.forget(ONE);
+    replica.cancel_waiter(ONE);
     assert_eq!(
-        replica.removed(),
+        replica.remove(),
         [Effect::RoleChanged],
         "forgotten: nobody is told"
     );
@@ -516,13 +522,17 @@ fn a_follower_that_the_controller_took_out_is_waited_for_no_longer() {
     let (mut replica, _) = leader(&[1, 2, 3], log(10, 10), 2);
     let _ = fetched(&mut replica, 2, 10, 10, 1);
     let _ = fetched(&mut replica, 3, 10, 10, 1);
-    let _ = replica.appended(end(12), at(2));
+    let _ = replica.on_appended(end(12), at(2));
     assert_eq!(fetched(&mut replica, 2, 12, 12, 3), []);
     let out = replica
         .assignment()
         .clone()
-        .then(|state| state.isr = brokers(&[1, 2]));
-    assert!(replica.assigned(out, at(4)).contains(&moved(12)));
+        .with_state(|state| state.isr = brokers(&[1, 2]));
+    assert!(
+        replica
+            .apply_assignment(out, at(4))
+            .contains(&high_watermark_moved(12))
+    );
 }
 
 /// F-41: the set shrank between the watermark's move and the wait.
@@ -532,8 +542,8 @@ fn a_covered_wait_below_the_minimum_is_told_so() {
     let shrunk = replica
         .assignment()
         .clone()
-        .then(|state| state.isr = brokers(&[1]));
-    let _ = replica.assigned(shrunk, at(2));
+        .with_state(|state| state.isr = brokers(&[1]));
+    let _ = replica.apply_assignment(shrunk, at(2));
     assert_eq!(
         replica.await_replication(ONE, Offset(10)),
         [completed(WaitOutcome::NotEnoughReplicasAfterAppend)]
@@ -546,11 +556,11 @@ fn what_is_sent_again_and_was_committed_needs_nobody_in_sync() {
     let shrunk = replica
         .assignment()
         .clone()
-        .then(|state| state.isr = brokers(&[1]));
-    let _ = replica.assigned(shrunk, at(2));
+        .with_state(|state| state.isr = brokers(&[1]));
+    let _ = replica.apply_assignment(shrunk, at(2));
 
-    let committed = replica.await_replication_again(ONE, Offset(10));
-    let not_yet = replica.await_replication_again(ONE, Offset(12));
+    let committed = replica.await_duplicate_replication(ONE, Offset(10));
+    let not_yet = replica.await_duplicate_replication(ONE, Offset(12));
 
     assert_eq!(committed, [completed(WaitOutcome::Replicated)]);
     assert_eq!(not_yet, []);
@@ -560,15 +570,15 @@ fn what_is_sent_again_and_was_committed_needs_nobody_in_sync() {
 #[test]
 fn a_deposed_leader_tells_those_who_wait_and_follows() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
-    let _ = replica.appended(end(12), at(1));
+    let _ = replica.on_appended(end(12), at(1));
     let _ = replica.await_replication(ONE, Offset(12));
-    let deposed = replica.assignment().clone().then(|state| {
+    let old_leader = replica.assignment().clone().with_state(|state| {
         state.leader = Some(BrokerId(2));
         state.leader_epoch = LeaderEpoch(6);
     });
     let (leader, epoch) = (Some(BrokerId(2)), LeaderEpoch(6));
     assert_eq!(
-        replica.assigned(deposed, at(2)),
+        replica.apply_assignment(old_leader, at(2)),
         [
             Effect::RoleChanged,
             completed(WaitOutcome::NotLeader { leader, epoch }),
@@ -580,7 +590,7 @@ fn a_deposed_leader_tells_those_who_wait_and_follows() {
         ]
     );
     assert_eq!(
-        replica.admits(Acks::Leader, || true),
+        replica.validate_append(Acks::Leader, || true),
         Err(ProduceRefusal::NotLeader { leader, epoch })
     );
 }
@@ -589,22 +599,25 @@ fn a_deposed_leader_tells_those_who_wait_and_follows() {
 #[test]
 fn waits_survive_an_epoch_of_the_same_leader() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
-    let _ = replica.appended(end(12), at(1));
+    let _ = replica.on_appended(end(12), at(1));
     let _ = replica.await_replication(ONE, Offset(12));
     let again = replica
         .assignment()
         .clone()
-        .then(|state| state.leader_epoch = LeaderEpoch(6));
+        .with_state(|state| state.leader_epoch = LeaderEpoch(6));
     let started = Effect::EpochStarted {
         leader_epoch: LeaderEpoch(6),
         at: end(12),
     };
-    assert_eq!(replica.assigned(again, at(2)), [started, Effect::RoleChanged]);
+    assert_eq!(
+        replica.apply_assignment(again, at(2)),
+        [started, Effect::RoleChanged]
+    );
     let (id, mut in_new_epoch) = fetch(2, 12, 12, 3);
     in_new_epoch.leader_epoch = LeaderEpoch(6);
     assert_eq!(
-        replica.follower_fetched(id, in_new_epoch),
-        Ok(vec![moved(12), completed(WaitOutcome::Replicated)])
+        replica.on_follower_fetch(id, in_new_epoch),
+        Ok(vec![high_watermark_moved(12), completed(WaitOutcome::Replicated)])
     );
 }
 
@@ -617,21 +630,25 @@ fn a_new_leadership_restarts_the_fetching() {
     let again = replica
         .assignment()
         .clone()
-        .then(|state| state.leader_epoch = LeaderEpoch(6));
+        .with_state(|state| state.leader_epoch = LeaderEpoch(6));
     let start = Effect::StartFetching {
         leader: BrokerId(1),
         leader_epoch: LeaderEpoch(6),
         from: end(10),
     };
     assert_eq!(
-        replica.assigned(again.clone(), at(1)),
+        replica.apply_assignment(again.clone(), at(1)),
         [start, Effect::RoleChanged]
     );
-    let shrunk = again.then(|state| state.isr = brokers(&[1]));
-    assert_eq!(replica.assigned(shrunk.clone(), at(2)), [], "same leadership");
-    let leaderless = shrunk.then(|state| state.leader = None);
+    let shrunk = again.with_state(|state| state.isr = brokers(&[1]));
     assert_eq!(
-        replica.assigned(leaderless, at(3)),
+        replica.apply_assignment(shrunk.clone(), at(2)),
+        [],
+        "same leadership"
+    );
+    let leaderless = shrunk.with_state(|state| state.leader = None);
+    assert_eq!(
+        replica.apply_assignment(leaderless, at(3)),
         [Effect::StopFetching, Effect::RoleChanged]
     );
 }
@@ -640,55 +657,55 @@ fn a_new_leadership_restarts_the_fetching() {
 #[test]
 fn a_follower_takes_over_what_the_leader_said() {
     let mut replica = follower(log(10, 4));
-    let _ = replica.appended(end(20), at(1));
-    let said = |replica: &mut Replica, watermark, start| {
-        replica.leader_said(HighWatermark(Offset(watermark)), LogStart(Offset(start)))
+    let _ = replica.on_appended(end(20), at(1));
+    let reported = |replica: &mut Replica, high_watermark, start| {
+        replica.apply_leader_offsets(HighWatermark(Offset(high_watermark)), LogStart(Offset(start)))
     };
-    assert_eq!(said(&mut replica, 15, 0), [moved(15)]);
-    assert_eq!(said(&mut replica, 12, 0), [], "an older answer");
+    assert_eq!(reported(&mut replica, 15, 0), [high_watermark_moved(15)]);
+    assert_eq!(reported(&mut replica, 12, 0), [], "an older answer");
     let dropped = Effect::LogStartMoved {
         to: LogStart(Offset(6)),
     };
-    assert_eq!(said(&mut replica, 50, 6), [moved(20), dropped]);
+    assert_eq!(reported(&mut replica, 50, 6), [high_watermark_moved(20), dropped]);
 }
 
 #[test]
 fn truncation_takes_the_watermark_along() {
     let mut replica = follower(log(10, 8));
-    replica.truncated(end(5));
-    assert_eq!(watermark(&replica), 5);
+    replica.on_truncated(end(5));
+    assert_eq!(high_watermark(&replica), 5);
 }
 
 /// A fetcher may have decided before the role changed.
 #[test]
 fn what_was_fetched_under_another_leadership_must_not_touch_the_log() {
     let mut replica = follower(log(10, 4));
-    assert_eq!(replica.follows(LeaderEpoch(5)), Ok(()));
-    let elected = replica.assignment().clone().then(|state| {
+    assert_eq!(replica.check_follower_epoch(LeaderEpoch(5)), Ok(()));
+    let elected = replica.assignment().clone().with_state(|state| {
         state.leader = Some(BrokerId(2));
         state.leader_epoch = LeaderEpoch(6);
     });
-    let effects = replica.assigned(elected, at(1));
+    let effects = replica.apply_assignment(elected, at(1));
     assert_eq!(effects[0], Effect::StopFetching);
-    assert!(replica.follows(LeaderEpoch(5)).is_err());
-    assert!(replica.follows(LeaderEpoch(6)).is_err(), "it leads");
+    assert!(replica.check_follower_epoch(LeaderEpoch(5)).is_err());
+    assert!(replica.check_follower_epoch(LeaderEpoch(6)).is_err(), "it leads");
 }
 
 #[test]
 fn a_failed_log_serves_nothing_until_it_is_opened_again() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 1);
-    let _ = replica.appended(end(12), at(1));
+    let _ = replica.on_appended(end(12), at(1));
     let _ = replica.await_replication(ONE, Offset(12));
     assert_eq!(
-        replica.log_failed(),
+        replica.on_log_failed(),
         [Effect::RoleChanged, completed(WaitOutcome::LogOffline)]
     );
     assert_eq!(
-        replica.admits(Acks::Leader, || true),
+        replica.validate_append(Acks::Leader, || true),
         Err(ProduceRefusal::LogOffline)
     );
-    assert_eq!(replica.view().serving, Serving::Offline);
-    let effects = replica.reopened(log(12, 10), at(5));
+    assert_eq!(replica.view().serving, ServingState::Offline);
+    let effects = replica.on_log_opened(log(12, 10), at(5));
     assert_eq!(
         effects[0],
         Effect::EpochStarted {
@@ -705,15 +722,15 @@ fn fetched_from(replica: &mut Replica, follower: i32, log_start: i64) -> Vec<Eff
         log_start: LogStart(Offset(log_start)),
         ..fetch
     };
-    replica.follower_fetched(follower, fetch).unwrap()
+    replica.on_follower_fetch(follower, fetch).unwrap()
 }
 
 #[test]
 fn a_deletion_waits_until_every_replica_that_is_alive_has_moved_its_start() {
     let (mut replica, _) = leader(&[1, 2, 3], log(10, 10), 1);
-    let start = replica.admits_deletion(4).unwrap();
-    assert_eq!(replica.log_start_moved(start), []);
-    assert_eq!(replica.await_deletion(ONE, start), []);
+    let start = replica.validate_delete_records(4).unwrap();
+    assert_eq!(replica.on_log_start_moved(start), []);
+    assert_eq!(replica.await_low_watermark(ONE, start), []);
     assert_eq!(replica.low_watermark(), None, "nothing is known of the followers");
     fetched_from(&mut replica, 2, 4);
     fetched_from(&mut replica, 3, 0);
@@ -725,13 +742,13 @@ fn a_deletion_waits_until_every_replica_that_is_alive_has_moved_its_start() {
 
 #[test]
 fn a_deletion_does_not_wait_for_a_replica_that_is_fenced() {
-    let assignment = assignment(1, Some(1), &[1, 2], 1).standing(2, Standing::Fenced);
-    let (mut replica, _) = Replica::opened(assignment, log(10, 10), LAG_MAX, at(0));
-    let start = replica.admits_deletion(-1).unwrap();
+    let assignment = assignment(1, Some(1), &[1, 2], 1).with_eligibility(2, IsrEligibility::Fenced);
+    let (mut replica, _) = Replica::open(assignment, log(10, 10), LAG_MAX, at(0));
+    let start = replica.validate_delete_records(-1).unwrap();
     assert_eq!(start, LogStart(Offset(10)));
-    assert_eq!(replica.log_start_moved(start), []);
+    assert_eq!(replica.on_log_start_moved(start), []);
     assert_eq!(
-        replica.await_deletion(ONE, start),
+        replica.await_low_watermark(ONE, start),
         [completed(WaitOutcome::Replicated)]
     );
 }
@@ -740,29 +757,36 @@ fn a_deletion_does_not_wait_for_a_replica_that_is_fenced() {
 fn only_what_is_committed_can_be_deleted_and_only_at_the_leader() {
     let (replica, _) = leader(&[1, 2], log(10, 6), 1);
     for given in [7, 10, -2] {
-        let refusal = replica.admits_deletion(given).unwrap_err();
+        let refusal = replica.validate_delete_records(given).unwrap_err();
         assert!(
-            matches!(refusal, DeletionRefusal::OutOfRange { .. }),
+            matches!(refusal, DeleteRecordsRefusal::OutOfRange { .. }),
             "{given}: {refusal}"
         );
     }
-    let refusal = follower(log(10, 10)).admits_deletion(1).unwrap_err();
-    assert!(matches!(refusal, DeletionRefusal::NotLeader { .. }), "{refusal}");
+    let refusal = follower(log(10, 10)).validate_delete_records(1).unwrap_err();
+    assert!(
+        matches!(refusal, DeleteRecordsRefusal::NotLeader { .. }),
+        "{refusal}"
+    );
 }
 
 #[test]
 fn a_leader_that_ends_tells_those_who_delete() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 1);
-    let start = replica.admits_deletion(4).unwrap();
-    assert_eq!(replica.log_start_moved(start), []);
-    assert_eq!(replica.await_deletion(ONE, start), []);
-    assert!(replica.log_failed().contains(&completed(WaitOutcome::LogOffline)));
+    let start = replica.validate_delete_records(4).unwrap();
+    assert_eq!(replica.on_log_start_moved(start), []);
+    assert_eq!(replica.await_low_watermark(ONE, start), []);
+    assert!(
+        replica
+            .on_log_failed()
+            .contains(&completed(WaitOutcome::LogOffline))
+    );
 }
 
 #[test]
 fn a_set_that_the_controller_confirms_before_the_image_does_is_the_one_shown() {
     let mut replica = two_of_three(log(40, 40), 2);
     fetched(&mut replica, 3, 40, 40, 1);
-    let _ = replica.isr_answered(accepted(&[1, 2, 3], 10), at(2));
+    let _ = replica.on_alter_partition_response(accepted(&[1, 2, 3], 10), at(2));
     assert_eq!(replica.assignment().state.isr, brokers(&[1, 2, 3]));
 }

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Answered, Ask, Listing, Naming, PartitionKey, Session, SessionEpoch, SessionId, Wanted};
+use super::{
+    FetchSession, PartitionFetchParams, PartitionKey, PartitionReadResult, ResponseInclusion, SessionEpoch,
+    SessionId, SessionRequest, TopicNaming,
+};
 use ids::Moment;
 
 /// A session that was not used for so long gives way to anyone; one that is older than this may give way to one that
@@ -22,67 +25,67 @@ pub enum SessionRefusal {
     #[error("there is no fetch session {0:?}")]
     NotFound(SessionId),
     /// It is at another request (71).
-    #[error("fetch session {session:?} is at epoch {held:?}, not {given:?}")]
-    OtherEpoch {
+    #[error("fetch session {session:?} is at epoch {expected:?}, not {given:?}")]
+    InvalidEpoch {
         /// Which.
         session: SessionId,
         /// Expected.
-        held: SessionEpoch,
+        expected: SessionEpoch,
         /// As given.
         given: SessionEpoch,
     },
     /// It names topics the other way (106).
-    #[error("fetch session {session:?} names topics {held:?}")]
-    OtherNaming {
+    #[error("fetch session {session:?} names topics {expected:?}")]
+    TopicIdError {
         /// Which.
         session: SessionId,
         /// As it began.
-        held: Naming,
+        expected: TopicNaming,
     },
 }
 
 /// Who reads in a session: followers displace consumers (F-20).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Standing {
+enum Priority {
     Consumer,
     Follower,
 }
 
 /// What one request reads, and how its answer is put together.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Context {
+pub enum FetchContext {
     /// Every partition is answered; there is no session.
-    Full {
+    Sessionless {
         /// In request order.
-        partitions: Vec<(PartitionKey, Wanted)>,
+        partitions: Vec<(PartitionKey, PartitionFetchParams)>,
     },
     /// Every partition is answered, and remembered in this new session.
-    Created {
+    Full {
         /// The new session.
         session: SessionId,
         /// In request order.
-        partitions: Vec<(PartitionKey, Wanted)>,
+        partitions: Vec<(PartitionKey, PartitionFetchParams)>,
     },
     /// What is new is answered.
     Incremental {
         /// The session.
         session: SessionId,
         /// In the session's order.
-        partitions: Vec<(PartitionKey, Wanted)>,
+        partitions: Vec<(PartitionKey, PartitionFetchParams)>,
     },
     /// The session was left without partitions and is closed: the answer is empty and names no session (F-18).
-    Emptied,
+    Closed,
 }
 
-impl Context {
+impl FetchContext {
     /// What to read, in order.
     #[must_use]
-    pub fn partitions(&self) -> &[(PartitionKey, Wanted)] {
+    pub fn partitions(&self) -> &[(PartitionKey, PartitionFetchParams)] {
         match self {
-            Self::Full { partitions }
-            | Self::Created { partitions, .. }
+            Self::Sessionless { partitions }
+            | Self::Full { partitions, .. }
             | Self::Incremental { partitions, .. } => partitions,
-            Self::Emptied => &[],
+            Self::Closed => &[],
         }
     }
 
@@ -90,23 +93,23 @@ impl Context {
     #[must_use]
     pub fn session(&self) -> Option<SessionId> {
         match self {
-            Self::Created { session, .. } | Self::Incremental { session, .. } => Some(*session),
-            Self::Full { .. } | Self::Emptied => None,
+            Self::Full { session, .. } | Self::Incremental { session, .. } => Some(*session),
+            Self::Sessionless { .. } | Self::Closed => None,
         }
     }
 }
 
 /// One fetch request, as the cache must know it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Request {
+pub struct SessionFetchRequest {
     /// What it wants of the cache.
-    pub ask: Ask,
+    pub session_request: SessionRequest,
     /// How it names topics.
-    pub naming: Naming,
+    pub naming: TopicNaming,
     /// Who reads.
     pub reader: ReaderKind,
     /// Partitions it lists.
-    pub wanted: Vec<(PartitionKey, Wanted)>,
+    pub partitions: Vec<(PartitionKey, PartitionFetchParams)>,
     /// Partitions it no longer wants.
     pub forgotten: Vec<PartitionKey>,
 }
@@ -122,7 +125,7 @@ pub enum ReaderKind {
 
 /// All sessions of a broker.
 #[derive(Clone, Debug)]
-pub struct Cache {
+pub struct FetchSessionCache {
     /// `max.incremental.fetch.session.cache.slots`.
     slots: usize,
     /// How many partitions all sessions together may hold.
@@ -134,13 +137,13 @@ pub struct Cache {
 
 #[derive(Clone, Debug)]
 struct Entry {
-    session: Session,
-    standing: Standing,
+    session: FetchSession,
+    priority: Priority,
     created_at: Moment,
     used_at: Moment,
 }
 
-impl Cache {
+impl FetchSessionCache {
     /// A cache of so many sessions.
     #[must_use]
     pub fn new(slots: usize) -> Self {
@@ -157,24 +160,31 @@ impl Cache {
     ///
     /// # Errors
     /// A [`SessionRefusal`]: the whole request is answered with it.
-    pub fn context(&mut self, request: Request, fresh: i32, now: Moment) -> Result<Context, SessionRefusal> {
-        let Request {
-            ask,
+    pub fn new_context(
+        &mut self,
+        request: SessionFetchRequest,
+        random_id: i32,
+        now: Moment,
+    ) -> Result<FetchContext, SessionRefusal> {
+        let SessionFetchRequest {
+            session_request,
             naming,
             reader,
-            wanted,
+            partitions: params,
             forgotten,
         } = request;
-        match ask {
-            Ask::Sessionless { drop } => {
-                self.remove(drop);
-                Ok(Context::Full { partitions: wanted })
+        match session_request {
+            SessionRequest::Sessionless { close } => {
+                self.remove(close);
+                Ok(FetchContext::Sessionless { partitions: params })
             }
-            Ask::Begin { drop } => {
-                self.remove(drop);
-                Ok(self.begin(naming, reader, wanted, fresh, now))
+            SessionRequest::Create { close } => {
+                self.remove(close);
+                Ok(self.create_session(naming, reader, params, random_id, now))
             }
-            Ask::Continue { session, epoch } => self.go_on(session, epoch, naming, wanted, &forgotten, now),
+            SessionRequest::Incremental { session, epoch } => {
+                self.continue_session(session, epoch, naming, params, &forgotten, now)
+            }
         }
     }
 
@@ -184,45 +194,45 @@ impl Cache {
         }
     }
 
-    fn begin(
+    fn create_session(
         &mut self,
-        naming: Naming,
+        naming: TopicNaming,
         reader: ReaderKind,
-        wanted: Vec<(PartitionKey, Wanted)>,
-        fresh: i32,
+        params: Vec<(PartitionKey, PartitionFetchParams)>,
+        random_id: i32,
         now: Moment,
-    ) -> Context {
-        let standing = match reader {
-            ReaderKind::Consumer => Standing::Consumer,
-            ReaderKind::Follower => Standing::Follower,
+    ) -> FetchContext {
+        let priority = match reader {
+            ReaderKind::Consumer => Priority::Consumer,
+            ReaderKind::Follower => Priority::Follower,
         };
-        if !self.make_room(standing, wanted.len(), now) {
-            return Context::Full { partitions: wanted };
+        if !self.try_evict(priority, params.len(), now) {
+            return FetchContext::Sessionless { partitions: params };
         }
-        let id = self.free_id(fresh);
-        let session = Session::new(naming, wanted.clone());
+        let id = self.free_id(random_id);
+        let session = FetchSession::new(naming, params.clone());
         self.entries.insert(
             id,
             Entry {
                 session,
-                standing,
+                priority,
                 created_at: now,
                 used_at: now,
             },
         );
         assert!(self.entries.len() <= self.slots, "never more sessions than slots");
         assert!(
-            self.partitions() <= self.partitions_max,
+            self.partition_count() <= self.partitions_max,
             "never more partitions than there is room for"
         );
-        Context::Created {
+        FetchContext::Full {
             session: id,
-            partitions: wanted,
+            partitions: params,
         }
     }
 
-    fn free_id(&self, fresh: i32) -> SessionId {
-        let mut id = SessionId((fresh & i32::MAX).max(1));
+    fn free_id(&self, random_id: i32) -> SessionId {
+        let mut id = SessionId((random_id & i32::MAX).max(1));
         while self.entries.contains_key(&id) {
             id = SessionId(id.0.checked_add(1).unwrap_or(1));
         }
@@ -230,86 +240,86 @@ impl Cache {
     }
 
     /// Whether there is room for one more of so many partitions, if need be by evicting others (F-20).
-    fn make_room(&mut self, newcomer: Standing, size: usize, now: Moment) -> bool {
+    fn try_evict(&mut self, new_priority: Priority, size: usize, now: Moment) -> bool {
         if self.slots == 0 || self.partitions_max < size {
             return false;
         }
-        let mut held = self.partitions();
-        while self.slots <= self.entries.len() || self.partitions_max - size < held {
-            let Some(victim) = self.victim(newcomer, size, now) else {
+        let mut cached = self.partition_count();
+        while self.slots <= self.entries.len() || self.partitions_max - size < cached {
+            let Some(victim) = self.eviction_candidate(new_priority, size, now) else {
                 return false;
             };
             let Some(entry) = self.entries.remove(&victim) else {
                 return false;
             };
-            held -= entry.session.len();
+            cached -= entry.session.len();
             self.evictions += 1;
         }
         true
     }
 
     /// Who gives way to a newcomer, if anybody must.
-    fn victim(&self, newcomer: Standing, size: usize, now: Moment) -> Option<SessionId> {
+    fn eviction_candidate(&self, new_priority: Priority, size: usize, now: Moment) -> Option<SessionId> {
         let idle = self
             .entries
             .iter()
             .min_by_key(|(id, entry)| (entry.used_at, **id));
         match idle {
             Some((id, entry)) if EVICTION_AGE < now.since(entry.used_at) => Some(*id),
-            _ => self.displaced_by(newcomer, size, now),
+            _ => self.evictable_by(new_priority, size, now),
         }
     }
 
     /// The least session among those that a newcomer may displace, if the newcomer is not less than it: followers come
     /// before consumers, then size counts.
-    fn displaced_by(&self, newcomer: Standing, size: usize, now: Moment) -> Option<SessionId> {
-        let may_be_displaced = |entry: &Entry| {
+    fn evictable_by(&self, new_priority: Priority, size: usize, now: Moment) -> Option<SessionId> {
+        let is_evictable = |entry: &Entry| {
             let is_old = EVICTION_AGE < now.since(entry.created_at);
-            is_old || newcomer == Standing::Follower && entry.standing == Standing::Consumer
+            is_old || new_priority == Priority::Follower && entry.priority == Priority::Consumer
         };
         self.entries
             .iter()
-            .filter(|(_, entry)| may_be_displaced(entry))
-            .map(|(id, entry)| (entry.standing, entry.session.len(), *id))
+            .filter(|(_, entry)| is_evictable(entry))
+            .map(|(id, entry)| (entry.priority, entry.session.len(), *id))
             .min()
-            .filter(|(standing, held_size, _)| (*standing, *held_size) <= (newcomer, size))
+            .filter(|(priority, cached_size, _)| (*priority, *cached_size) <= (new_priority, size))
             .map(|(_, _, id)| id)
     }
 
-    fn go_on(
+    fn continue_session(
         &mut self,
         id: SessionId,
         epoch: SessionEpoch,
-        naming: Naming,
-        wanted: Vec<(PartitionKey, Wanted)>,
+        naming: TopicNaming,
+        params: Vec<(PartitionKey, PartitionFetchParams)>,
         forgotten: &[PartitionKey],
         now: Moment,
-    ) -> Result<Context, SessionRefusal> {
+    ) -> Result<FetchContext, SessionRefusal> {
         let entry = self.entries.get_mut(&id).ok_or(SessionRefusal::NotFound(id))?;
         let session = &mut entry.session;
         if session.epoch != epoch {
-            return Err(SessionRefusal::OtherEpoch {
+            return Err(SessionRefusal::InvalidEpoch {
                 session: id,
-                held: session.epoch,
+                expected: session.epoch,
                 given: epoch,
             });
         }
         if session.naming != naming {
-            return Err(SessionRefusal::OtherNaming {
+            return Err(SessionRefusal::TopicIdError {
                 session: id,
-                held: session.naming,
+                expected: session.naming,
             });
         }
-        let held_before = session.len();
-        session.update(wanted, forgotten);
+        let size_before = session.len();
+        session.update(params, forgotten);
         if session.is_empty() {
             self.entries.remove(&id);
-            return Ok(Context::Emptied);
+            return Ok(FetchContext::Closed);
         }
-        session.epoch = epoch.following();
+        session.epoch = epoch.next_epoch();
         entry.used_at = now;
-        let grew = held_before < session.len();
-        if grew && self.partitions_max < self.partitions() {
+        let grew = size_before < session.len();
+        if grew && self.partitions_max < self.partition_count() {
             // As if it had been evicted: its reader begins anew, and finds out there whether others give way to it.
             self.entries.remove(&id);
             self.evictions += 1;
@@ -318,9 +328,9 @@ impl Cache {
         let session = &self.entries[&id].session;
         let partitions = session
             .in_order()
-            .map(|(key, wanted)| (key.clone(), *wanted))
+            .map(|(key, params)| (key.clone(), *params))
             .collect();
-        Ok(Context::Incremental {
+        Ok(FetchContext::Incremental {
             session: id,
             partitions,
         })
@@ -328,26 +338,28 @@ impl Cache {
 
     /// Takes note of one partition's answer and says whether the answer lists it (F-19). `name` is that of its topic,
     /// asked for until there is one.
-    pub fn answered(
+    pub fn record_response(
         &mut self,
-        context: &Context,
+        context: &FetchContext,
         key: &PartitionKey,
-        answer: Answered,
+        result: PartitionReadResult,
         name: impl FnOnce() -> Option<Arc<str>>,
-    ) -> Listing {
+    ) -> ResponseInclusion {
         let Some(entry) = context.session().and_then(|id| self.entries.get_mut(&id)) else {
-            return Listing::Listed;
+            return ResponseInclusion::Included;
         };
-        let listing = entry.session.answered(key, answer, name);
+        let inclusion = entry.session.record_response(key, result, name);
         match context {
-            Context::Incremental { .. } => listing,
-            Context::Full { .. } | Context::Created { .. } | Context::Emptied => Listing::Listed,
+            FetchContext::Incremental { .. } => inclusion,
+            FetchContext::Sessionless { .. } | FetchContext::Full { .. } | FetchContext::Closed => {
+                ResponseInclusion::Included
+            }
         }
     }
 
     /// What the topic of a partition was called in a session.
     #[must_use]
-    pub fn name(&self, session: SessionId, key: &PartitionKey) -> Option<Arc<str>> {
+    pub fn topic_name(&self, session: SessionId, key: &PartitionKey) -> Option<Arc<str>> {
         self.entries
             .get(&session)?
             .session
@@ -371,7 +383,7 @@ impl Cache {
 
     /// How many partitions all sessions hold, for the metric.
     #[must_use]
-    pub fn partitions(&self) -> usize {
+    pub fn partition_count(&self) -> usize {
         self.entries.values().map(|entry| entry.session.len()).sum()
     }
 

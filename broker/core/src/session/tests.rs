@@ -11,8 +11,8 @@ fn key(index: i32) -> PartitionKey {
     }
 }
 
-fn wanted(offset: i64) -> Wanted {
-    Wanted {
+fn params(offset: i64) -> PartitionFetchParams {
+    PartitionFetchParams {
         offset: Offset(offset),
         max_bytes: 1000,
         leader_epoch: None,
@@ -21,46 +21,55 @@ fn wanted(offset: i64) -> Wanted {
     }
 }
 
-fn request(ask: Ask, partitions: &[i32]) -> Request {
-    Request {
-        ask,
-        naming: Naming::ById,
+fn request(session_request: SessionRequest, partitions: &[i32]) -> SessionFetchRequest {
+    SessionFetchRequest {
+        session_request,
+        naming: TopicNaming::ById,
         reader: ReaderKind::Consumer,
-        wanted: partitions.iter().map(|index| (key(*index), wanted(0))).collect(),
+        partitions: partitions.iter().map(|index| (key(*index), params(0))).collect(),
         forgotten: Vec::new(),
     }
 }
 
-fn begin(cache: &mut Cache, partitions: &[i32], fresh: i32, now: Moment) -> Option<SessionId> {
+fn create_session(
+    cache: &mut FetchSessionCache,
+    partitions: &[i32],
+    random_id: i32,
+    now: Moment,
+) -> Option<SessionId> {
     cache
-        .context(request(Ask::Begin { drop: None }, partitions), fresh, now)
+        .new_context(
+            request(SessionRequest::Create { close: None }, partitions),
+            random_id,
+            now,
+        )
         .unwrap()
         .session()
 }
 
-fn go_on(
-    cache: &mut Cache,
+fn continue_session(
+    cache: &mut FetchSessionCache,
     id: SessionId,
     epoch: i32,
     partitions: &[i32],
-) -> Result<Context, SessionRefusal> {
-    let ask = Ask::Continue {
+) -> Result<FetchContext, SessionRefusal> {
+    let session_request = SessionRequest::Incremental {
         session: id,
         epoch: SessionEpoch(epoch),
     };
-    cache.context(request(ask, partitions), 0, at(0))
+    cache.new_context(request(session_request, partitions), 0, at(0))
 }
 
-fn read(watermark: i64, records: Records) -> Answered {
-    Answered::Read {
+fn read(high_watermark: i64, records: RecordsPresent) -> PartitionReadResult {
+    PartitionReadResult::Read {
         records,
-        watermark: HighWatermark(Offset(watermark)),
+        high_watermark: HighWatermark(Offset(high_watermark)),
         log_start: LogStart(Offset(0)),
-        notice: Notice::None,
+        hint: ResponseHint::None,
     }
 }
 
-fn indexes(context: &Context) -> Vec<i32> {
+fn indexes(context: &FetchContext) -> Vec<i32> {
     context.partitions().iter().map(|(key, _)| key.index.0).collect()
 }
 
@@ -68,86 +77,101 @@ fn indexes(context: &Context) -> Vec<i32> {
 #[test]
 fn a_request_says_with_two_numbers_what_it_wants() {
     let named = Some(SessionId(7));
-    assert_eq!(Ask::of_request(0, 0), Ask::Begin { drop: None });
-    assert_eq!(Ask::of_request(7, 0), Ask::Begin { drop: named });
-    assert_eq!(Ask::of_request(0, -1), Ask::Sessionless { drop: None });
-    assert_eq!(Ask::of_request(7, -1), Ask::Sessionless { drop: named });
-    let go_on = Ask::Continue {
+    assert_eq!(
+        SessionRequest::from_id_and_epoch(0, 0),
+        SessionRequest::Create { close: None }
+    );
+    assert_eq!(
+        SessionRequest::from_id_and_epoch(7, 0),
+        SessionRequest::Create { close: named }
+    );
+    assert_eq!(
+        SessionRequest::from_id_and_epoch(0, -1),
+        SessionRequest::Sessionless { close: None }
+    );
+    assert_eq!(
+        SessionRequest::from_id_and_epoch(7, -1),
+        SessionRequest::Sessionless { close: named }
+    );
+    let incremental = SessionRequest::Incremental {
         session: SessionId(7),
         epoch: SessionEpoch(3),
     };
-    assert_eq!(Ask::of_request(7, 3), go_on);
+    assert_eq!(SessionRequest::from_id_and_epoch(7, 3), incremental);
 }
 
 /// F-18.
 #[test]
 fn a_session_remembers_what_was_wanted_and_counts_its_requests() {
-    let mut cache = Cache::new(10);
-    let id = begin(&mut cache, &[0, 1], 42, at(0)).unwrap();
+    let mut cache = FetchSessionCache::new(10);
+    let id = create_session(&mut cache, &[0, 1], 42, at(0)).unwrap();
     assert_eq!(id, SessionId(42));
-    assert_eq!(indexes(&go_on(&mut cache, id, 1, &[]).unwrap()), [0, 1]);
     assert_eq!(
-        indexes(&go_on(&mut cache, id, 2, &[2]).unwrap()),
+        indexes(&continue_session(&mut cache, id, 1, &[]).unwrap()),
+        [0, 1]
+    );
+    assert_eq!(
+        indexes(&continue_session(&mut cache, id, 2, &[2]).unwrap()),
         [0, 1, 2],
         "one more"
     );
 
     let mut forget = request(
-        Ask::Continue {
+        SessionRequest::Incremental {
             session: id,
             epoch: SessionEpoch(3),
         },
         &[],
     );
     forget.forgotten = vec![key(0)];
-    assert_eq!(indexes(&cache.context(forget, 0, at(0)).unwrap()), [1, 2]);
-    assert_eq!(SessionEpoch(i32::MAX).following(), SessionEpoch(1));
+    assert_eq!(indexes(&cache.new_context(forget, 0, at(0)).unwrap()), [1, 2]);
+    assert_eq!(SessionEpoch(i32::MAX).next_epoch(), SessionEpoch(1));
 }
 
 /// F-18 [L]: a session error leaves the session as it was.
 #[test]
 fn a_refused_request_leaves_the_session_as_it_was() {
-    let mut cache = Cache::new(10);
-    let id = begin(&mut cache, &[0], 42, at(0)).unwrap();
+    let mut cache = FetchSessionCache::new(10);
+    let id = create_session(&mut cache, &[0], 42, at(0)).unwrap();
     assert_eq!(
-        go_on(&mut cache, SessionId(9), 1, &[]),
+        continue_session(&mut cache, SessionId(9), 1, &[]),
         Err(SessionRefusal::NotFound(SessionId(9)))
     );
     assert!(matches!(
-        go_on(&mut cache, id, 2, &[5]),
-        Err(SessionRefusal::OtherEpoch { .. })
+        continue_session(&mut cache, id, 2, &[5]),
+        Err(SessionRefusal::InvalidEpoch { .. })
     ));
     let mut by_name = request(
-        Ask::Continue {
+        SessionRequest::Incremental {
             session: id,
             epoch: SessionEpoch(1),
         },
         &[5],
     );
-    by_name.naming = Naming::ByName;
+    by_name.naming = TopicNaming::ByName;
     assert!(matches!(
-        cache.context(by_name, 0, at(0)),
-        Err(SessionRefusal::OtherNaming { .. })
+        cache.new_context(by_name, 0, at(0)),
+        Err(SessionRefusal::TopicIdError { .. })
     ));
 
-    assert_eq!(indexes(&go_on(&mut cache, id, 1, &[]).unwrap()), [0]);
+    assert_eq!(indexes(&continue_session(&mut cache, id, 1, &[]).unwrap()), [0]);
 }
 
 /// F-18.
 #[test]
 fn a_session_without_partitions_is_closed() {
-    let mut cache = Cache::new(10);
-    let id = begin(&mut cache, &[0], 42, at(0)).unwrap();
+    let mut cache = FetchSessionCache::new(10);
+    let id = create_session(&mut cache, &[0], 42, at(0)).unwrap();
     let mut last = request(
-        Ask::Continue {
+        SessionRequest::Incremental {
             session: id,
             epoch: SessionEpoch(1),
         },
         &[],
     );
     last.forgotten = vec![key(0)];
-    let context = cache.context(last, 0, at(0)).unwrap();
-    assert_eq!(context, Context::Emptied);
+    let context = cache.new_context(last, 0, at(0)).unwrap();
+    assert_eq!(context, FetchContext::Closed);
     assert_eq!(context.session(), None);
     assert!(cache.is_empty());
 }
@@ -155,101 +179,110 @@ fn a_session_without_partitions_is_closed() {
 /// F-18 [L]: and an empty full request creates one all the same.
 #[test]
 fn a_full_request_replaces_the_session_it_names() {
-    let mut cache = Cache::new(10);
-    let old = begin(&mut cache, &[], 42, at(0)).unwrap();
-    let again = request(Ask::Begin { drop: Some(old) }, &[1]);
-    let new = cache.context(again, 42, at(0)).unwrap();
+    let mut cache = FetchSessionCache::new(10);
+    let old = create_session(&mut cache, &[], 42, at(0)).unwrap();
+    let again = request(SessionRequest::Create { close: Some(old) }, &[1]);
+    let new = cache.new_context(again, 42, at(0)).unwrap();
     assert_eq!((new.session(), cache.len()), (Some(SessionId(42)), 1));
     let last = request(
-        Ask::Sessionless {
-            drop: Some(SessionId(42)),
+        SessionRequest::Sessionless {
+            close: Some(SessionId(42)),
         },
         &[1],
     );
-    assert_eq!(cache.context(last, 0, at(0)).unwrap().session(), None);
+    assert_eq!(cache.new_context(last, 0, at(0)).unwrap().session(), None);
     assert!(cache.is_empty());
 }
 
 /// F-19.
 #[test]
 fn an_incremental_answer_lists_only_what_is_new() {
-    let mut cache = Cache::new(10);
-    let id = begin(&mut cache, &[0], 42, at(0)).unwrap();
-    let created = Context::Created {
+    let mut cache = FetchSessionCache::new(10);
+    let id = create_session(&mut cache, &[0], 42, at(0)).unwrap();
+    let created = FetchContext::Full {
         session: id,
         partitions: Vec::new(),
     };
     assert_eq!(
-        cache.answered(&created, &key(0), read(5, Records::None), || None),
-        Listing::Listed,
+        cache.record_response(&created, &key(0), read(5, RecordsPresent::No), || None),
+        ResponseInclusion::Included,
         "full"
     );
 
-    let context = go_on(&mut cache, id, 1, &[]).unwrap();
-    let mut answer = |answer| cache.answered(&context, &key(0), answer, || None);
-    assert_eq!(answer(read(5, Records::None)), Listing::Omitted);
+    let context = continue_session(&mut cache, id, 1, &[]).unwrap();
+    let mut result = |result| cache.record_response(&context, &key(0), result, || None);
+    assert_eq!(result(read(5, RecordsPresent::No)), ResponseInclusion::Omitted);
     assert_eq!(
-        answer(read(6, Records::None)),
-        Listing::Listed,
+        result(read(6, RecordsPresent::No)),
+        ResponseInclusion::Included,
         "the watermark moved"
     );
-    assert_eq!(answer(read(6, Records::None)), Listing::Omitted);
-    assert_eq!(answer(read(6, Records::Some)), Listing::Listed);
-    assert_eq!(answer(Answered::Failed), Listing::Listed);
+    assert_eq!(result(read(6, RecordsPresent::No)), ResponseInclusion::Omitted);
+    assert_eq!(result(read(6, RecordsPresent::Yes)), ResponseInclusion::Included);
+    assert_eq!(result(PartitionReadResult::Failed), ResponseInclusion::Included);
     assert_eq!(
-        answer(Answered::Failed),
-        Listing::Listed,
+        result(PartitionReadResult::Failed),
+        ResponseInclusion::Included,
         "an error is told each time"
     );
     assert_eq!(
-        answer(read(6, Records::None)),
-        Listing::Listed,
+        result(read(6, RecordsPresent::No)),
+        ResponseInclusion::Included,
         "and so is its end"
     );
-    let watermark = HighWatermark(Offset(6));
-    let other_start = Answered::Read {
-        records: Records::None,
-        watermark,
+    let high_watermark = HighWatermark(Offset(6));
+    let other_start = PartitionReadResult::Read {
+        records: RecordsPresent::No,
+        high_watermark,
         log_start: LogStart(Offset(3)),
-        notice: Notice::None,
+        hint: ResponseHint::None,
     };
-    assert_eq!(answer(other_start), Listing::Listed);
-    for notice in [Notice::Diverging, Notice::PreferredReplica(BrokerId(2))] {
+    assert_eq!(result(other_start), ResponseInclusion::Included);
+    for hint in [
+        ResponseHint::Diverging,
+        ResponseHint::PreferredReplica(BrokerId(2)),
+    ] {
         let log_start = LogStart(Offset(3));
-        let noticed = Answered::Read {
-            records: Records::None,
-            watermark,
+        let noticed = PartitionReadResult::Read {
+            records: RecordsPresent::No,
+            high_watermark,
             log_start,
-            notice,
+            hint,
         };
-        assert_eq!(answer(noticed), Listing::Listed);
+        assert_eq!(result(noticed), ResponseInclusion::Included);
     }
 }
 
 /// F-11: who got records is read last the next time.
 #[test]
 fn partitions_that_got_records_go_to_the_back() {
-    let mut cache = Cache::new(10);
-    let id = begin(&mut cache, &[0, 1, 2], 42, at(0)).unwrap();
-    let context = go_on(&mut cache, id, 1, &[]).unwrap();
-    let _ = cache.answered(&context, &key(0), read(5, Records::Some), || None);
-    let _ = cache.answered(&context, &key(1), read(5, Records::None), || None);
-    assert_eq!(indexes(&go_on(&mut cache, id, 2, &[]).unwrap()), [1, 2, 0]);
+    let mut cache = FetchSessionCache::new(10);
+    let id = create_session(&mut cache, &[0, 1, 2], 42, at(0)).unwrap();
+    let context = continue_session(&mut cache, id, 1, &[]).unwrap();
+    let _ = cache.record_response(&context, &key(0), read(5, RecordsPresent::Yes), || None);
+    let _ = cache.record_response(&context, &key(1), read(5, RecordsPresent::No), || None);
+    assert_eq!(
+        indexes(&continue_session(&mut cache, id, 2, &[]).unwrap()),
+        [1, 2, 0]
+    );
 }
 
 #[test]
 fn an_id_in_use_is_never_given_again() {
-    let mut cache = Cache::new(10);
+    let mut cache = FetchSessionCache::new(10);
     assert_eq!(
-        begin(&mut cache, &[0], i32::MAX, at(0)),
+        create_session(&mut cache, &[0], i32::MAX, at(0)),
         Some(SessionId(i32::MAX))
     );
     assert_eq!(
-        begin(&mut cache, &[0], i32::MAX, at(0)),
+        create_session(&mut cache, &[0], i32::MAX, at(0)),
         Some(SessionId(1)),
         "0 means none"
     );
-    assert_eq!(begin(&mut cache, &[0], -5, at(0)).map(|id| id.0 > 0), Some(true));
+    assert_eq!(
+        create_session(&mut cache, &[0], -5, at(0)).map(|id| id.0 > 0),
+        Some(true)
+    );
 }
 
 const OLD: u64 = 120_001;
@@ -257,31 +290,31 @@ const OLD: u64 = 120_001;
 /// F-20: a refusal is not an error.
 #[test]
 fn a_full_cache_answers_without_a_session() {
-    let mut cache = Cache::new(1);
-    let first = begin(&mut cache, &[0], 42, at(0)).unwrap();
+    let mut cache = FetchSessionCache::new(1);
+    let first = create_session(&mut cache, &[0], 42, at(0)).unwrap();
     assert_eq!(
-        begin(&mut cache, &[0, 1], 43, at(0)),
+        create_session(&mut cache, &[0, 1], 43, at(0)),
         None,
         "too young to give way"
     );
-    assert!(go_on(&mut cache, first, 1, &[]).is_ok());
+    assert!(continue_session(&mut cache, first, 1, &[]).is_ok());
     assert_eq!(cache.evictions(), 0);
 }
 
 /// F-20.
 #[test]
 fn followers_displace_consumers_and_the_idle_give_way_to_all() {
-    let follower = |cache: &mut Cache, fresh| {
-        let mut request = request(Ask::Begin { drop: None }, &[0]);
+    let follower = |cache: &mut FetchSessionCache, random_id| {
+        let mut request = request(SessionRequest::Create { close: None }, &[0]);
         request.reader = ReaderKind::Follower;
-        cache.context(request, fresh, at(0)).unwrap().session()
+        cache.new_context(request, random_id, at(0)).unwrap().session()
     };
-    let mut cache = Cache::new(1);
-    let _ = begin(&mut cache, &[0, 1, 2], 42, at(0));
+    let mut cache = FetchSessionCache::new(1);
+    let _ = create_session(&mut cache, &[0, 1, 2], 42, at(0));
     assert_eq!(follower(&mut cache, 43), Some(SessionId(43)));
     assert_eq!(follower(&mut cache, 44), None, "among followers age counts");
     assert_eq!(
-        begin(&mut cache, &[0], 45, at(OLD)),
+        create_session(&mut cache, &[0], 45, at(OLD)),
         Some(SessionId(45)),
         "it was idle for too long"
     );
@@ -291,72 +324,88 @@ fn followers_displace_consumers_and_the_idle_give_way_to_all() {
 /// F-20.
 #[test]
 fn a_bigger_session_displaces_a_smaller_one_that_is_old() {
-    let mut cache = Cache::new(1);
-    let id = begin(&mut cache, &[0, 1], 42, at(0)).unwrap();
-    let used = Request {
+    let mut cache = FetchSessionCache::new(1);
+    let id = create_session(&mut cache, &[0, 1], 42, at(0)).unwrap();
+    let used = SessionFetchRequest {
         forgotten: vec![],
         ..request(
-            Ask::Continue {
+            SessionRequest::Incremental {
                 session: id,
                 epoch: SessionEpoch(1),
             },
             &[],
         )
     };
-    let _ = cache.context(used, 0, at(OLD - 1)).unwrap();
-    assert_eq!(begin(&mut cache, &[0], 43, at(OLD)), None, "it is smaller");
-    assert_eq!(begin(&mut cache, &[0, 1, 2], 44, at(OLD)), Some(SessionId(44)));
+    let _ = cache.new_context(used, 0, at(OLD - 1)).unwrap();
+    assert_eq!(
+        create_session(&mut cache, &[0], 43, at(OLD)),
+        None,
+        "it is smaller"
+    );
+    assert_eq!(
+        create_session(&mut cache, &[0, 1, 2], 44, at(OLD)),
+        Some(SessionId(44))
+    );
 }
 
 /// F-20: the number of sessions bounds no memory while each may be of any size.
 #[test]
 fn sessions_together_hold_a_bounded_number_of_partitions() {
     let many = |from: i32, count: i32| (from..from + count).collect::<Vec<_>>();
-    let mut cache = Cache::new(2);
+    let mut cache = FetchSessionCache::new(2);
     assert_eq!(
-        begin(&mut cache, &many(0, 1001), 41, at(0)),
+        create_session(&mut cache, &many(0, 1001), 41, at(0)),
         None,
         "more than all slots hold"
     );
-    assert_eq!(cache.partitions(), 0);
-    let big = begin(&mut cache, &many(0, 900), 42, at(0)).unwrap();
+    assert_eq!(cache.partition_count(), 0);
+    let big = create_session(&mut cache, &many(0, 900), 42, at(0)).unwrap();
     assert_eq!(
-        begin(&mut cache, &many(0, 101), 43, at(0)),
+        create_session(&mut cache, &many(0, 101), 43, at(0)),
         None,
         "no room, and nobody is old"
     );
-    let small = begin(&mut cache, &many(0, 50), 44, at(0)).unwrap();
+    let small = create_session(&mut cache, &many(0, 50), 44, at(0)).unwrap();
     assert!(
-        go_on(&mut cache, small, 1, &many(50, 50)).is_ok(),
+        continue_session(&mut cache, small, 1, &many(50, 50)).is_ok(),
         "up to the bound"
     );
-    assert_eq!(cache.partitions(), 1000);
+    assert_eq!(cache.partition_count(), 1000);
     assert!(
-        go_on(&mut cache, small, 2, &[0]).is_ok(),
+        continue_session(&mut cache, small, 2, &[0]).is_ok(),
         "what is there already adds nothing"
     );
 
-    let grown = go_on(&mut cache, small, 3, &many(100, 1));
+    let grown = continue_session(&mut cache, small, 3, &many(100, 1));
     assert_eq!(
         grown,
         Err(SessionRefusal::NotFound(small)),
         "beyond it, it gives way"
     );
-    assert!(go_on(&mut cache, big, 1, &[]).is_ok(), "and no other does");
-    assert_eq!((cache.partitions(), cache.evictions()), (900, 1));
+    assert!(
+        continue_session(&mut cache, big, 1, &[]).is_ok(),
+        "and no other does"
+    );
+    assert_eq!((cache.partition_count(), cache.evictions()), (900, 1));
 }
 
 /// F-20: who may displace a session for its slot may displace as many as it needs for its partitions.
 #[test]
 fn a_big_follower_displaces_several_consumers() {
     let half = (0..500).collect::<Vec<_>>();
-    let mut cache = Cache::new(3);
-    for fresh in 42..45 {
-        assert!(begin(&mut cache, &half, fresh, at(0)).is_some());
+    let mut cache = FetchSessionCache::new(3);
+    for random_id in 42..45 {
+        assert!(create_session(&mut cache, &half, random_id, at(0)).is_some());
     }
-    let mut follower = request(Ask::Begin { drop: None }, &(0..700).collect::<Vec<_>>());
+    let mut follower = request(
+        SessionRequest::Create { close: None },
+        &(0..700).collect::<Vec<_>>(),
+    );
     follower.reader = ReaderKind::Follower;
-    let context = cache.context(follower, 50, at(0)).unwrap();
+    let context = cache.new_context(follower, 50, at(0)).unwrap();
     assert_eq!(context.session(), Some(SessionId(50)));
-    assert_eq!((cache.len(), cache.partitions(), cache.evictions()), (2, 1200, 2));
+    assert_eq!(
+        (cache.len(), cache.partition_count(), cache.evictions()),
+        (2, 1200, 2)
+    );
 }

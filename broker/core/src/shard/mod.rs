@@ -65,23 +65,23 @@ name!(
 pub const TOMBSTONES_BYTES_MAX: usize = 16_000;
 
 /// What a tombstone takes in a batch beside its names, at most.
-const FRAME_BYTES: usize = 32;
+const RECORD_OVERHEAD_BYTES: usize = 32;
 
 /// Tombstones in their order, in parts of which each is one write.
-pub(crate) fn in_parts<T>(tombstones: Vec<T>, name_bytes: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
-    let (mut parts, mut size): (Vec<Vec<T>>, usize) = (Vec::new(), 0);
+pub(crate) fn split_into_batches<T>(tombstones: Vec<T>, name_bytes: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
+    let (mut batches, mut size): (Vec<Vec<T>>, usize) = (Vec::new(), 0);
     for tombstone in tombstones {
-        let more = FRAME_BYTES + name_bytes(&tombstone);
-        match parts.last_mut() {
-            Some(part) if size + more <= TOMBSTONES_BYTES_MAX => part.push(tombstone),
+        let more = RECORD_OVERHEAD_BYTES + name_bytes(&tombstone);
+        match batches.last_mut() {
+            Some(batch) if size + more <= TOMBSTONES_BYTES_MAX => batch.push(tombstone),
             _ => {
-                parts.push(vec![tombstone]);
+                batches.push(vec![tombstone]);
                 size = 0;
             }
         }
         size += more;
     }
-    parts
+    batches
 }
 
 /// Names one question to a shard; the shell draws them, each once.
@@ -94,7 +94,7 @@ pub struct WriteId(pub u64);
 
 /// A moment on both clocks: the one that timers run by, and the one that is written down.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Stamp {
+pub struct Now {
     /// The shell's monotonic clock.
     pub now: Moment,
     /// Milliseconds since 1970.
@@ -103,34 +103,34 @@ pub struct Stamp {
 
 /// What became of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum WriteOutcome {
     /// Every in-sync replica has it.
     Committed,
     /// It does not count under this leadership.
-    Refused(Unwritten),
+    Failed(WriteError),
     /// It is in the log, and nobody can wait any longer. It counts as soon as it is committed.
-    Overdue,
+    TimedOut,
 }
 
 /// Why a write does not count (G-2, T-33).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-pub enum Unwritten {
+pub enum WriteError {
     /// Too few replicas are there.
     #[error("it cannot be written now")]
-    Unavailable,
+    NotEnoughReplicas,
     /// Another broker leads.
     #[error("another broker leads")]
-    Elsewhere,
+    NotLeader,
     /// The log takes nothing like it.
     #[error("it cannot be written")]
-    Impossible,
+    Invalid,
     /// The log knows a newer epoch of its producer (T-23, T-27).
     #[error("the producer is fenced")]
-    StaleProducer,
+    ProducerFenced,
     /// The log knows a newer coordinator of its producer (T-27).
     #[error("the transaction's coordinator is fenced")]
-    StaleCoordinator,
+    CoordinatorFenced,
     /// Its transaction has ended meanwhile (T-20).
     #[error("the transaction is over")]
-    TransactionOver,
+    InvalidTxnState,
 }

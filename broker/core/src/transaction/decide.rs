@@ -6,210 +6,252 @@ use std::collections::BTreeSet;
 
 use ids::ProducerId;
 
-use super::names::{Decision, Producer, Version};
-use super::record::{NEVER_TIMES_OUT, State, Transaction};
-use super::request::{Add, Adding, Answer, End, Init, Refusal, Reply, Timeout};
+use super::names::{ProducerIdAndEpoch, TransactionVersion, TxnResult};
+use super::record::{NEVER_TIMES_OUT, TransactionMetadata, TxnState};
+use super::request::{
+    AddMode, AddPartitions, EndTxn, InitProducerId, Refusal, Reply, TxnResponse, TxnTimeout,
+};
 use crate::mutants::{Mutant, is_selected};
 
 /// What is to become of a request that is not refused.
 #[derive(Debug)]
-pub(super) enum Decided {
+pub(super) enum Transition {
     /// This is written, and then that is answered.
-    Write(Transaction, Reply),
+    Write(TransactionMetadata, Reply),
     /// Nothing changes.
-    Answer(Answer),
+    Respond(TxnResponse),
     /// It is decided when the markers of the transaction before are written.
-    Hold,
+    Defer,
 }
 
 /// What decisions are made with.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Decider {
+pub(super) struct TxnStateMachine {
     /// `transaction.max.timeout.ms`
     pub timeout_ms_max: i32,
     /// The cluster's `transaction.version`.
-    pub level: Version,
+    pub txn_version: TransactionVersion,
     /// An id that no producer has had.
-    pub spare_id: Option<ProducerId>,
+    pub spare_producer_id: Option<ProducerId>,
 }
 
-impl Decider {
-    pub fn init(&mut self, held: Option<&Transaction>, init: Init, now_ms: i64) -> Result<Decided, Refusal> {
+impl TxnStateMachine {
+    pub fn init_producer_id(
+        &mut self,
+        txn: Option<&TransactionMetadata>,
+        init: InitProducerId,
+        now_ms: i64,
+    ) -> Result<Transition, Refusal> {
         let timeout_ms = match init.timeout {
-            Timeout::Never => NEVER_TIMES_OUT,
-            Timeout::After(ms) if (1..=self.timeout_ms_max).contains(&ms) => ms,
-            Timeout::After(_) => return Err(Refusal::InvalidTimeout),
+            TxnTimeout::Never => NEVER_TIMES_OUT,
+            TxnTimeout::After(ms) if (1..=self.timeout_ms_max).contains(&ms) => ms,
+            TxnTimeout::After(_) => return Err(Refusal::InvalidTimeout),
         };
-        let begun = |producer, previous_id, last_epoch| {
-            let begun = Transaction {
+        let initialize = |producer, previous_producer_id, last_epoch| {
+            let initialize = TransactionMetadata {
                 producer,
-                previous_id,
-                next_id: None,
+                previous_producer_id,
+                next_producer_id: None,
                 last_epoch,
                 timeout_ms,
-                state: State::Empty,
+                state: TxnState::Empty,
                 partitions: BTreeSet::new(),
                 started_ms: None,
                 updated_ms: now_ms,
-                version: Version::Zero,
+                version: TransactionVersion::Zero,
             };
-            Ok(Decided::Write(begun, Ok(Answer::Producer(producer))))
+            Ok(Transition::Write(initialize, Ok(TxnResponse::Producer(producer))))
         };
-        let Some(held) = held else {
-            return begun(self.new_producer()?, None, None);
+        let Some(txn) = txn else {
+            return initialize(self.new_producer()?, None, None);
         };
-        let named = init.expected.map(|expected| expected.epoch);
-        match (held.state, init.expected) {
-            (State::Prepare(_), _) => Ok(Decided::Hold),
+        let expected_epoch = init.expected.map(|expected| expected.epoch);
+        match (txn.state, init.expected) {
+            (TxnState::Prepare(_), _) => Ok(Transition::Defer),
             // Kafka would let any epoch of the producer abort what a later one has begun.
-            (State::Ongoing, Some(given)) if given != held.producer => Err(Refusal::Fenced),
-            (State::Ongoing, _) => {
-                let aborted = Transaction {
-                    last_epoch: named,
-                    ..self.fenced(held, now_ms)?
+            (TxnState::Ongoing, Some(given)) if given != txn.producer => Err(Refusal::ProducerFenced),
+            (TxnState::Ongoing, _) => {
+                let aborted = TransactionMetadata {
+                    last_epoch: expected_epoch,
+                    ..self.fence_producer(txn, now_ms)?
                 };
-                Ok(Decided::Write(aborted, Err(Refusal::Concurrent)))
+                Ok(Transition::Write(aborted, Err(Refusal::ConcurrentTransactions)))
             }
-            (_, Some(given)) if given != held.producer => match is_repeated(held, given) {
-                true => begun(held.producer, held.previous_id, named),
-                false => Err(Refusal::Fenced),
+            (_, Some(given)) if given != txn.producer => match is_init_retry(txn, given) {
+                true => initialize(txn.producer, txn.previous_producer_id, expected_epoch),
+                false => Err(Refusal::ProducerFenced),
             },
-            _ if held.producer.is_exhausted() => begun(self.new_producer()?, Some(held.producer.id), named),
-            _ => begun(held.producer.bumped(), held.previous_id, named),
+            _ if txn.producer.is_epoch_exhausted() => {
+                initialize(self.new_producer()?, Some(txn.producer.id), expected_epoch)
+            }
+            _ => initialize(txn.producer.bumped(), txn.previous_producer_id, expected_epoch),
         }
     }
 
-    pub fn end(&mut self, held: Option<&Transaction>, end: End, now_ms: i64) -> Result<Decided, Refusal> {
-        let held = held.ok_or(Refusal::OtherProducerId)?;
-        let (given, bumps) = (end.producer, end.version == Version::Two);
-        let is_repeated = match bumps {
+    pub fn end_txn(
+        &mut self,
+        txn: Option<&TransactionMetadata>,
+        end: EndTxn,
+        now_ms: i64,
+    ) -> Result<Transition, Refusal> {
+        let txn = txn.ok_or(Refusal::InvalidProducerIdMapping)?;
+        let (given, bumps_epoch) = (end.producer, end.version == TransactionVersion::Two);
+        let is_retry = match bumps_epoch {
             // Only the end of a version 2 transaction bumps the epoch. After any other bump, `given` was fenced.
-            true => held.has_just_left(given) && held.version == Version::Two,
-            false => given == held.producer,
+            true => txn.is_previous_epoch(given) && txn.version == TransactionVersion::Two,
+            false => given == txn.producer,
         };
-        match held.state {
-            State::Prepare(how) | State::Complete(how) if is_repeated && how != end.decision => {
+        match txn.state {
+            TxnState::Prepare(previous_result) | TxnState::Complete(previous_result)
+                if is_retry && previous_result != end.txn_result =>
+            {
                 return Err(Refusal::InvalidState);
             }
             // It is not held: by then the next transaction could have begun, in the same epoch.
-            State::Prepare(_) if is_repeated => return Err(Refusal::Concurrent),
-            State::Complete(_) if is_repeated => return Ok(Decided::Answer(Answer::Producer(held.producer))),
-            State::Prepare(_) if bumps && given == held.successor() => return Ok(Decided::Hold),
-            _ if is_repeated && bumps => return Err(Refusal::Fenced),
-            _ => check(held, given)?,
+            TxnState::Prepare(_) if is_retry => return Err(Refusal::ConcurrentTransactions),
+            TxnState::Complete(_) if is_retry => {
+                return Ok(Transition::Respond(TxnResponse::Producer(txn.producer)));
+            }
+            TxnState::Prepare(_) if bumps_epoch && given == txn.next_producer() => {
+                return Ok(Transition::Defer);
+            }
+            _ if is_retry && bumps_epoch => return Err(Refusal::ProducerFenced),
+            _ => validate_producer(txn, given)?,
         }
         // A producer of version 2 cannot know whether a leader has begun something for it.
-        let aborts_nothing = bumps && end.decision == Decision::Abort;
-        match held.state {
-            State::Ongoing => {}
-            State::Empty | State::Complete(_) if aborts_nothing => {}
-            State::Prepare(_) => return Err(Refusal::Fenced),
-            State::Empty | State::Complete(_) => return Err(Refusal::InvalidState),
+        let aborts_nothing = bumps_epoch && end.txn_result == TxnResult::Abort;
+        match txn.state {
+            TxnState::Ongoing => {}
+            TxnState::Empty | TxnState::Complete(_) if aborts_nothing => {}
+            TxnState::Prepare(_) => return Err(Refusal::ProducerFenced),
+            TxnState::Empty | TxnState::Complete(_) => return Err(Refusal::InvalidState),
         }
-        let mut prepared = prepared(held, end.decision, end.version, now_ms);
-        if bumps {
-            self.bump(&mut prepared)?;
+        let mut prepared = prepare_abort_or_commit(txn, end.txn_result, end.version, now_ms);
+        if bumps_epoch {
+            self.bump_epoch(&mut prepared)?;
         }
-        let next = prepared.successor();
-        Ok(Decided::Write(prepared, Ok(Answer::Producer(next))))
+        let next = prepared.next_producer();
+        Ok(Transition::Write(prepared, Ok(TxnResponse::Producer(next))))
     }
 
     /// A transaction that is aborted against its producer, whose epoch is over with that.
-    pub fn fenced(&mut self, held: &Transaction, now_ms: i64) -> Result<Transaction, Refusal> {
-        let mut aborted = prepared(held, Decision::Abort, self.level, now_ms);
+    pub fn fence_producer(
+        &mut self,
+        txn: &TransactionMetadata,
+        now_ms: i64,
+    ) -> Result<TransactionMetadata, Refusal> {
+        let mut aborted = prepare_abort_or_commit(txn, TxnResult::Abort, self.txn_version, now_ms);
         if is_selected(Mutant::FenceKeepsEpoch) {
-            aborted.version = Version::Zero;
+            aborted.version = TransactionVersion::Zero;
             return Ok(aborted);
         }
-        self.bump(&mut aborted)?;
+        self.bump_epoch(&mut aborted)?;
         Ok(aborted)
     }
 
     /// The next id is in the Prepare record already: whoever completes it must take the one that the producer was told.
-    fn bump(&mut self, prepared: &mut Transaction) -> Result<(), Refusal> {
-        if prepared.producer.is_exhausted() {
-            prepared.next_id = Some(self.new_producer()?.id);
+    fn bump_epoch(&mut self, prepared: &mut TransactionMetadata) -> Result<(), Refusal> {
+        if prepared.producer.is_epoch_exhausted() {
+            prepared.next_producer_id = Some(self.new_producer()?.id);
         }
         prepared.producer = prepared.producer.bumped();
         Ok(())
     }
 
-    fn new_producer(&mut self) -> Result<Producer, Refusal> {
-        let id = self.spare_id.take().ok_or(Refusal::NoProducerId)?;
-        Ok(Producer { id, epoch: 0 })
+    fn new_producer(&mut self) -> Result<ProducerIdAndEpoch, Refusal> {
+        let id = self.spare_producer_id.take().ok_or(Refusal::NoProducerId)?;
+        Ok(ProducerIdAndEpoch { id, epoch: 0 })
     }
 }
 
-pub(super) fn add(held: Option<&Transaction>, add: &Add, now_ms: i64) -> Result<Decided, Refusal> {
-    let held = held.ok_or(Refusal::OtherProducerId)?;
-    let is_ending = matches!(held.state, State::Prepare(_));
-    if is_ending && add.adding != Adding::VerifiesOnly && add.producer == held.successor() {
-        return Ok(Decided::Hold);
+pub(super) fn add_partitions(
+    txn: Option<&TransactionMetadata>,
+    add: &AddPartitions,
+    now_ms: i64,
+) -> Result<Transition, Refusal> {
+    let txn = txn.ok_or(Refusal::InvalidProducerIdMapping)?;
+    let is_preparing = matches!(txn.state, TxnState::Prepare(_));
+    if is_preparing && add.mode != AddMode::VerifyOnly && add.producer == txn.next_producer() {
+        return Ok(Transition::Defer);
     }
-    check(held, add.producer)?;
-    if is_ending {
-        return Err(Refusal::Concurrent);
+    validate_producer(txn, add.producer)?;
+    if is_preparing {
+        return Err(Refusal::ConcurrentTransactions);
     }
-    let absent = add
+    let missing = add
         .partitions
         .iter()
-        .filter(|partition| !held.partitions.contains(partition));
-    let absent: Vec<_> = absent.cloned().collect();
-    let is_ongoing = held.state == State::Ongoing;
-    match add.adding {
-        Adding::Adds(version) if !(is_ongoing && absent.is_empty()) => {
-            let mut ongoing = Transaction {
-                state: State::Ongoing,
-                started_ms: held.started_ms.filter(|_| is_ongoing).or(Some(now_ms)),
+        .filter(|partition| !txn.partitions.contains(partition));
+    let missing: Vec<_> = missing.cloned().collect();
+    let is_ongoing = txn.state == TxnState::Ongoing;
+    match add.mode {
+        AddMode::Add(version) if !(is_ongoing && missing.is_empty()) => {
+            let mut ongoing = TransactionMetadata {
+                state: TxnState::Ongoing,
+                started_ms: txn.started_ms.filter(|_| is_ongoing).or(Some(now_ms)),
                 updated_ms: now_ms,
                 version,
-                ..held.clone()
+                ..txn.clone()
             };
-            ongoing.partitions.extend(absent);
-            Ok(Decided::Write(ongoing, Ok(Answer::Absent(Vec::new()))))
+            ongoing.partitions.extend(missing);
+            Ok(Transition::Write(
+                ongoing,
+                Ok(TxnResponse::MissingPartitions(Vec::new())),
+            ))
         }
-        _ => Ok(Decided::Answer(Answer::Absent(absent))),
+        _ => Ok(Transition::Respond(TxnResponse::MissingPartitions(missing))),
     }
 }
 
 /// A transaction whose markers are all written.
-pub(super) fn completed(held: &Transaction, decision: Decision, now_ms: i64) -> Transaction {
-    Transaction {
-        producer: held.successor(),
-        previous_id: held.next_id.map_or(held.previous_id, |_| Some(held.producer.id)),
-        next_id: None,
-        state: State::Complete(decision),
+pub(super) fn prepare_complete(
+    txn: &TransactionMetadata,
+    txn_result: TxnResult,
+    now_ms: i64,
+) -> TransactionMetadata {
+    TransactionMetadata {
+        producer: txn.next_producer(),
+        previous_producer_id: txn
+            .next_producer_id
+            .map_or(txn.previous_producer_id, |_| Some(txn.producer.id)),
+        next_producer_id: None,
+        state: TxnState::Complete(txn_result),
         partitions: BTreeSet::new(),
         updated_ms: now_ms,
-        ..*held
+        ..*txn
     }
 }
 
-fn prepared(held: &Transaction, decision: Decision, version: Version, now_ms: i64) -> Transaction {
-    Transaction {
+fn prepare_abort_or_commit(
+    txn: &TransactionMetadata,
+    txn_result: TxnResult,
+    version: TransactionVersion,
+    now_ms: i64,
+) -> TransactionMetadata {
+    TransactionMetadata {
         last_epoch: None,
-        state: State::Prepare(decision),
-        started_ms: held
+        state: TxnState::Prepare(txn_result),
+        started_ms: txn
             .started_ms
-            .filter(|_| held.state == State::Ongoing)
+            .filter(|_| txn.state == TxnState::Ongoing)
             .or(Some(now_ms)),
         updated_ms: now_ms,
         version,
-        ..held.clone()
+        ..txn.clone()
     }
 }
 
-fn check(held: &Transaction, given: Producer) -> Result<(), Refusal> {
-    match held.producer {
-        Producer { id, .. } if id != given.id => Err(Refusal::OtherProducerId),
-        Producer { epoch, .. } if epoch != given.epoch => Err(Refusal::Fenced),
+fn validate_producer(txn: &TransactionMetadata, given: ProducerIdAndEpoch) -> Result<(), Refusal> {
+    match txn.producer {
+        ProducerIdAndEpoch { id, .. } if id != given.id => Err(Refusal::InvalidProducerIdMapping),
+        ProducerIdAndEpoch { epoch, .. } if epoch != given.epoch => Err(Refusal::ProducerFenced),
         _ => Ok(()),
     }
 }
 
 /// Whether an init comes from a producer that has only missed its own last step: the answer to the same init, or the end of its
 /// transaction. After another producer's init it is neither.
-fn is_repeated(held: &Transaction, given: Producer) -> bool {
-    let has_ended = matches!(held.state, State::Complete(_)) && held.version == Version::Two;
-    held.has_just_left(given) && (has_ended || held.last_epoch == Some(given.epoch))
+fn is_init_retry(txn: &TransactionMetadata, given: ProducerIdAndEpoch) -> bool {
+    let has_ended = matches!(txn.state, TxnState::Complete(_)) && txn.version == TransactionVersion::Two;
+    txn.is_previous_epoch(given) && (has_ended || txn.last_epoch == Some(given.epoch))
 }

@@ -3,62 +3,63 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::names::{Marker, TopicPartition};
-use super::request::Marked;
+use super::names::{TopicPartition, TxnMarker};
+use super::request::MarkerResult;
 use crate::mutants::{Mutant, is_selected};
 
 /// Pauses between two attempts: short, for a leader's successor is known within moments.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_millis(250);
+const RETRY_BACKOFF_MIN: Duration = Duration::from_millis(10);
+const RETRY_BACKOFF_MAX: Duration = Duration::from_millis(250);
 /// The operator hears of it after so many attempts: some ten seconds.
-const ATTEMPTS_UNTOLD: u32 = 45;
+const STUCK_AFTER_ATTEMPTS: u32 = 45;
 
 #[derive(Clone, Debug)]
-pub(super) struct Ending {
-    pub marker: Marker,
+#[doc(alias = "TransactionMarkerChannelManager")]
+pub(super) struct PendingMarkers {
+    pub marker: TxnMarker,
     /// Where it is not known to be.
-    pub unmarked: BTreeSet<TopicPartition>,
+    pub remaining: BTreeSet<TopicPartition>,
     /// Those of them where it is not on its way either.
     pub failed: Vec<TopicPartition>,
     attempts: u32,
 }
 
-impl Ending {
+impl PendingMarkers {
     /// Nothing is sent yet.
-    pub fn new(marker: Marker, unmarked: BTreeSet<TopicPartition>) -> Self {
+    pub fn new(marker: TxnMarker, remaining: BTreeSet<TopicPartition>) -> Self {
         Self {
             marker,
-            failed: unmarked.iter().cloned().collect(),
-            unmarked,
+            failed: remaining.iter().cloned().collect(),
+            remaining,
             attempts: 0,
         }
     }
 
     /// Where the marker is to be sent now.
-    pub fn attempt(&mut self) -> Vec<TopicPartition> {
+    pub fn start_attempt(&mut self) -> Vec<TopicPartition> {
         self.attempts = self.attempts.saturating_add(1);
         std::mem::take(&mut self.failed)
     }
 
     /// True once in its life.
     pub fn has_become_stuck(&self) -> bool {
-        self.attempts == ATTEMPTS_UNTOLD
+        self.attempts == STUCK_AFTER_ATTEMPTS
     }
 
     /// How long the next attempt waits.
-    pub fn pause(&self) -> Duration {
-        PAUSE_MIN
+    pub fn backoff(&self) -> Duration {
+        RETRY_BACKOFF_MIN
             .saturating_mul(1 << self.attempts.saturating_sub(1).min(8))
-            .min(PAUSE_MAX)
+            .min(RETRY_BACKOFF_MAX)
     }
 
-    pub fn marked(&mut self, mut marked: Marked) {
+    pub fn on_result(&mut self, mut marker_result: MarkerResult) {
         if is_selected(Mutant::FailedMarkerCountsAsWritten) {
-            marked.done.append(&mut marked.failed);
+            marker_result.done.append(&mut marker_result.failed);
         }
-        for partition in &marked.done {
-            self.unmarked.remove(partition);
+        for partition in &marker_result.done {
+            self.remaining.remove(partition);
         }
-        self.failed.extend(marked.failed);
+        self.failed.extend(marker_result.failed);
     }
 }

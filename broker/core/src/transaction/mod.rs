@@ -24,11 +24,14 @@ mod shard;
 mod tests;
 mod writes;
 
-pub use names::{Decision, Guard, Marker, Producer, TopicPartition, TransactionalId, Version};
-pub use record::{NEVER_TIMES_OUT, Record, State, Transaction};
-pub use request::{
-    Add, Adding, Answer, Effect, End, Event, Init, Listed, Marked, Marking, Notice, Refusal, Reply, Request,
-    Settings, Timeout,
+pub use names::{
+    ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnMarker, TxnResult,
+    VerificationToken,
 };
-pub use route::{Routes, routes};
+pub use record::{NEVER_TIMES_OUT, Record, TransactionMetadata, TxnState};
+pub use request::{
+    AddMode, AddPartitions, Effect, EndTxn, Event, InitProducerId, MarkerRequest, MarkerResult, Refusal,
+    Reply, Request, Settings, TransactionListing, TxnNotice, TxnResponse, TxnTimeout,
+};
+pub use route::{MarkerRoutes, route_markers};
 pub use shard::Shard;

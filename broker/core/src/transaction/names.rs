@@ -16,16 +16,16 @@ pub type TopicPartition = (TopicName, i32);
 
 /// One incarnation of a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Producer {
+pub struct ProducerIdAndEpoch {
     /// Its id.
     pub id: ProducerId,
     /// Its epoch.
     pub epoch: i16,
 }
 
-impl Producer {
+impl ProducerIdAndEpoch {
     /// No producer is given a higher epoch: the last one is left for the markers that fence this one (T-26).
-    pub(super) fn is_exhausted(self) -> bool {
+    pub(super) fn is_epoch_exhausted(self) -> bool {
         i16::MAX - 1 <= self.epoch
     }
 
@@ -39,24 +39,25 @@ impl Producer {
 
 /// How a transaction ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Decision {
+#[doc(alias = "TransactionResult")]
+pub enum TxnResult {
     /// All of it counts.
     Commit,
     /// None of it does.
     Abort,
 }
 
-impl Decision {
+impl TxnResult {
     /// As the wire says it.
     #[must_use]
-    pub fn of(commits: bool) -> Self {
+    pub fn from_committed(commits: bool) -> Self {
         if commits { Self::Commit } else { Self::Abort }
     }
 }
 
 /// A level of `transaction.version`: of the cluster, or the one that a request's version stands for (T-32).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Version {
+pub enum TransactionVersion {
     /// Producers add their partitions themselves, and keep their epoch.
     #[default]
     Zero,
@@ -66,10 +67,10 @@ pub enum Version {
     Two,
 }
 
-impl Version {
+impl TransactionVersion {
     /// By its number.
     #[must_use]
-    pub fn of(level: i16) -> Self {
+    pub fn from_level(level: i16) -> Self {
         match level {
             ..=0 => Self::Zero,
             1 => Self::One,
@@ -80,7 +81,7 @@ impl Version {
     /// What a cluster has finalised.
     #[must_use]
     pub fn finalized(image: &Image) -> Self {
-        Self::of(image.feature_level(TRANSACTION_VERSION))
+        Self::from_level(image.feature_level(TRANSACTION_VERSION))
     }
 
     /// Its number.
@@ -92,17 +93,17 @@ impl Version {
 
 /// What ends a transaction in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Marker {
+pub struct TxnMarker {
     /// Whose, with the epoch that it has afterwards.
-    pub producer: Producer,
+    pub producer: ProducerIdAndEpoch,
     /// How.
-    pub decision: Decision,
+    pub txn_result: TxnResult,
     /// The leadership under which its coordinator serves.
     pub coordinator_epoch: LeaderEpoch,
     /// By which rule a partition judges its epoch (T-27).
-    pub version: Version,
+    pub version: TransactionVersion,
 }
 
 /// What a partition's log gave before a coordinator was asked, and wants to see at the append (T-20).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Guard(pub u64);
+pub struct VerificationToken(pub u64);

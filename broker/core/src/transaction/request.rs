@@ -4,12 +4,15 @@ use std::time::Duration;
 
 use ids::ProducerId;
 
-use super::names::{Decision, Marker, Producer, TopicPartition, TransactionalId, Version};
-use super::record::{Record, State, Transaction};
-use crate::shard::{Outcome, ReplyId, Unwritten, WriteId};
+use super::names::{
+    ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnMarker, TxnResult,
+};
+use super::record::{Record, TransactionMetadata, TxnState};
+use crate::shard::{ReplyId, WriteError, WriteId, WriteOutcome};
 
 /// What the shell configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "TransactionStateManagerConfig")]
 pub struct Settings {
     /// `transaction.max.timeout.ms`
     pub timeout_ms_max: i32,
@@ -20,18 +23,18 @@ pub struct Settings {
     /// `transaction.remove.expired.transaction.cleanup.interval.ms`; longer than nothing.
     pub expiry_interval: Duration,
     /// `add.partitions.to.txn.retry.backoff.max.ms`: how long a request waits for the markers of the transaction before.
-    pub hold_max: Duration,
+    pub defer_timeout: Duration,
 }
 
 /// A question to a shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Become the producer of this id.
-    Init(TransactionalId, Init),
+    Init(TransactionalId, InitProducerId),
     /// Have these partitions in the transaction.
-    Add(TransactionalId, Add),
+    Add(TransactionalId, AddPartitions),
     /// End it.
-    End(TransactionalId, End),
+    End(TransactionalId, EndTxn),
     /// What is known of this id?
     Describe(TransactionalId),
     /// Which ids are there?
@@ -40,16 +43,16 @@ pub enum Request {
 
 /// InitProducerId.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Init {
+pub struct InitProducerId {
     /// How long its transactions may be open.
-    pub timeout: Timeout,
+    pub timeout: TxnTimeout,
     /// Who it takes itself to be, if it has been here before.
-    pub expected: Option<Producer>,
+    pub expected: Option<ProducerIdAndEpoch>,
 }
 
 /// What ends a transaction that its producer does not end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Timeout {
+pub enum TxnTimeout {
     /// This coordinator, after so many ms as the client said.
     After(i32),
     /// Nothing but the next producer: it takes part in a two-phase commit.
@@ -58,60 +61,60 @@ pub enum Timeout {
 
 /// AddPartitionsToTxn and AddOffsetsToTxn.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Add {
+pub struct AddPartitions {
     /// Who.
-    pub producer: Producer,
+    pub producer: ProducerIdAndEpoch,
     /// Which.
     pub partitions: Vec<TopicPartition>,
     /// Whether they are added.
-    pub adding: Adding,
+    pub mode: AddMode,
 }
 
 /// What becomes of a partition that is not in the transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Adding {
+pub enum AddMode {
     /// It is added, by a request of this version.
-    Adds(Version),
+    Add(TransactionVersion),
     /// It is named in the answer (T-19).
-    VerifiesOnly,
+    VerifyOnly,
 }
 
 /// EndTxn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct End {
+pub struct EndTxn {
     /// Who.
-    pub producer: Producer,
+    pub producer: ProducerIdAndEpoch,
     /// How.
-    pub decision: Decision,
+    pub txn_result: TxnResult,
     /// What its request stands for.
-    pub version: Version,
+    pub version: TransactionVersion,
 }
 
 /// What a shard answers.
-pub type Reply = Result<Answer, Refusal>;
+pub type Reply = Result<TxnResponse, Refusal>;
 
 /// What a shard has done or found.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum TxnResponse {
     /// To an init and an end: who goes on.
-    Producer(Producer),
+    Producer(ProducerIdAndEpoch),
     /// To an add: the partitions that are not in the transaction.
-    Absent(Vec<TopicPartition>),
+    MissingPartitions(Vec<TopicPartition>),
     /// To a description.
-    Described(Box<Transaction>),
+    Description(Box<TransactionMetadata>),
     /// To a list.
-    Listed(Vec<Listed>),
+    Listing(Vec<TransactionListing>),
 }
 
 /// A transactional id in a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listed {
+pub struct TransactionListing {
     /// Which.
     pub id: TransactionalId,
     /// Its producer.
     pub producer_id: ProducerId,
     /// How far its transaction is.
-    pub state: State,
+    pub state: TxnState,
     /// When that began, in ms since 1970.
     pub started_ms: Option<i64>,
 }
@@ -124,13 +127,13 @@ pub enum Refusal {
     InvalidTimeout,
     /// The transactional id is not known, or has another producer id (T-18).
     #[error("not the producer id of this transactional id")]
-    OtherProducerId,
+    InvalidProducerIdMapping,
     /// It has another epoch (T-15, T-18).
     #[error("the producer is fenced")]
-    Fenced,
+    ProducerFenced,
     /// Something else is not finished yet: ask again.
     #[error("the transaction before is not finished")]
-    Concurrent,
+    ConcurrentTransactions,
     /// There is nothing to end, or it has ended otherwise (T-24).
     #[error("the transaction is in another state")]
     InvalidState,
@@ -142,18 +145,18 @@ pub enum Refusal {
     NoProducerId,
     /// What follows from it was not written (T-33).
     #[error(transparent)]
-    Unwritten(Unwritten),
+    WriteFailed(WriteError),
 }
 
 /// Something that happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A client, or a partition's leader, asks.
-    Asked(ReplyId, Request),
+    Request(ReplyId, Request),
     /// A write ended, or nobody can wait for it any longer.
-    Written(WriteId, Outcome),
+    WriteCompleted(WriteId, WriteOutcome),
     /// Some of the markers that were asked for are written, or are not.
-    Marked(Marked),
+    MarkersWritten(MarkerResult),
     /// Time has passed, and nothing that came before waits.
     Tick,
 }
@@ -176,25 +179,25 @@ pub enum Effect {
         reply: Reply,
     },
     /// Write markers, and say of each partition once what became of it.
-    Mark(Marking),
+    WriteMarkers(MarkerRequest),
     /// Tell the operator.
-    Notice(Notice),
+    Notice(TxnNotice),
 }
 
 /// Markers that are to be written.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Marking {
+pub struct MarkerRequest {
     /// Whose.
     pub id: TransactionalId,
     /// What.
-    pub marker: Marker,
+    pub marker: TxnMarker,
     /// Where.
     pub partitions: Vec<TopicPartition>,
 }
 
 /// What became of markers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Marked {
+pub struct MarkerResult {
     /// Whose.
     pub id: TransactionalId,
     /// It is committed there; or the partition is no more, or has seen a later epoch of the producer (T-29).
@@ -205,9 +208,9 @@ pub struct Marked {
 
 /// What an operator may want to know.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Notice {
+pub enum TxnNotice {
     /// A transaction is decided.
-    Decided(Decision),
+    Prepared(TxnResult),
     /// One was open for longer than so many ms, and is being aborted.
     TimedOut(TransactionalId, i32),
     /// The markers of one cannot be written to these partitions for a while now.

@@ -5,52 +5,55 @@ use std::time::Duration;
 
 use ids::{LeaderEpoch, Moment, ProducerId};
 
-use super::decide::{self, Decided, Decider};
-use super::ending::Ending;
-use super::names::{Marker, TopicPartition, TransactionalId, Version};
-use super::record::{NEVER_TIMES_OUT, Record, State, Transaction};
+use super::decide::{self, Transition, TxnStateMachine};
+use super::ending::PendingMarkers;
+use super::names::{TopicPartition, TransactionVersion, TransactionalId, TxnMarker};
+use super::record::{NEVER_TIMES_OUT, Record, TransactionMetadata, TxnState};
 use super::request::{
-    Answer, Effect, Event, Listed, Marked, Marking, Notice, Refusal, Reply, Request, Settings,
+    Effect, Event, MarkerRequest, MarkerResult, Refusal, Reply, Request, Settings, TransactionListing,
+    TxnNotice, TxnResponse,
 };
-use super::writes::{Write, Writes};
+use super::writes::{PendingWrite, PendingWrites};
 use crate::mutants::{Mutant, is_selected};
-use crate::shard::{self, Outcome, ReplyId, Stamp, Timers};
+use crate::shard::{self, Now, ReplyId, Timers, WriteOutcome};
 
 /// Pause before a Complete record that was refused is written again.
-const COMPLETED_AGAIN_AFTER: Duration = Duration::from_millis(100);
+const COMPLETE_RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
     /// What waits for the markers of this id has waited long enough.
-    Hold(TransactionalId),
+    Deferred(TransactionalId),
     /// What failed of its ending is tried again.
-    Again(TransactionalId),
+    RetryMarkers(TransactionalId),
     /// It is time to look for transactions that are open for too long.
-    Timeouts,
+    AbortTimedOut,
     /// And for ids that nobody uses.
     Expiry,
 }
 
 /// The transactional ids of one partition of `__transaction_state`, on the broker that leads it.
 #[derive(Clone, Debug)]
+#[doc(alias = "TransactionCoordinator")]
+#[doc(alias = "TransactionStateManager")]
 pub struct Shard {
     settings: Settings,
-    decider: Decider,
-    under: LeaderEpoch,
+    state_machine: TxnStateMachine,
+    coordinator_epoch: LeaderEpoch,
     /// Some producer here has had its last epoch.
     has_seen_exhausted: bool,
-    committed: BTreeMap<TransactionalId, Transaction>,
-    writes: Writes,
-    endings: BTreeMap<TransactionalId, Ending>,
+    committed: BTreeMap<TransactionalId, TransactionMetadata>,
+    writes: PendingWrites,
+    pending_markers: BTreeMap<TransactionalId, PendingMarkers>,
     /// Requests that wait for an ending, oldest first.
-    held: BTreeMap<TransactionalId, Vec<(ReplyId, Request)>>,
+    deferred: BTreeMap<TransactionalId, Vec<(ReplyId, Request)>>,
     timers: Timers<Timer>,
 }
 
 /// One step: when it is, and what follows from it.
-struct Step {
-    at: Stamp,
-    out: Vec<Effect>,
+struct StepContext {
+    at: Now,
+    effects: Vec<Effect>,
 }
 
 impl Shard {
@@ -59,17 +62,17 @@ impl Shard {
     pub fn new(settings: Settings) -> Self {
         Self {
             settings,
-            decider: Decider {
+            state_machine: TxnStateMachine {
                 timeout_ms_max: settings.timeout_ms_max,
-                level: Version::Zero,
-                spare_id: None,
+                txn_version: TransactionVersion::Zero,
+                spare_producer_id: None,
             },
-            under: LeaderEpoch(0),
+            coordinator_epoch: LeaderEpoch(0),
             has_seen_exhausted: false,
             committed: BTreeMap::new(),
-            writes: Writes::default(),
-            endings: BTreeMap::new(),
-            held: BTreeMap::new(),
+            writes: PendingWrites::default(),
+            pending_markers: BTreeMap::new(),
+            deferred: BTreeMap::new(),
             timers: Timers::default(),
         }
     }
@@ -79,7 +82,7 @@ impl Shard {
         self.has_seen_exhausted |= record
             .value
             .as_ref()
-            .is_some_and(|value| value.producer.is_exhausted());
+            .is_some_and(|value| value.producer.is_epoch_exhausted());
         match record.value {
             Some(value) => self.committed.insert(record.id, value),
             None => self.committed.remove(&record.id),
@@ -88,63 +91,69 @@ impl Shard {
 
     /// Everything is read, and the leader begins to serve. What was decided and not completed is finished first (T-34).
     #[must_use]
-    pub fn begin(&mut self, under: LeaderEpoch, at: Stamp) -> Vec<Effect> {
-        let mut step = Step { at, out: Vec::new() };
-        self.under = under;
+    pub fn on_loaded(&mut self, coordinator_epoch: LeaderEpoch, at: Now) -> Vec<Effect> {
+        let mut ctx = StepContext {
+            at,
+            effects: Vec::new(),
+        };
+        self.coordinator_epoch = coordinator_epoch;
         self.timers
-            .set(Timer::Timeouts, at.now.after(self.settings.abort_interval));
+            .set(Timer::AbortTimedOut, at.now.after(self.settings.abort_interval));
         self.timers
             .set(Timer::Expiry, at.now.after(self.settings.expiry_interval));
-        for (id, mut held) in self.all(|held| matches!(held.state, State::Prepare(_))) {
+        for (id, mut txn) in self.idle_matching(|txn| matches!(txn.state, TxnState::Prepare(_))) {
             if is_selected(Mutant::PreparedCompletedUnmarked) {
-                held.partitions.clear();
+                txn.partitions.clear();
             }
-            self.begin_ending(&id, held.partitions);
-            self.go_on_ending(&mut step, &id);
+            self.track_markers(&id, txn.partitions);
+            self.send_markers_or_complete(&mut ctx, &id);
         }
-        step.out
+        ctx.effects
     }
 
     /// Before a step: tells it the cluster's level, and gives it a producer id if it may need one, for this request or for epochs
     /// that run out.
-    pub fn supply(
+    pub fn provide_producer_id(
         &mut self,
-        level: Version,
+        level: TransactionVersion,
         request: Option<&Request>,
         new_id: impl FnOnce() -> Option<ProducerId>,
     ) {
-        self.decider.level = level;
-        let is_new = |id| match self.writes.newest(id) {
+        self.state_machine.txn_version = level;
+        let is_new = |id| match self.writes.latest(id) {
             Some((_, record)) => record.value.is_none(),
             None => !self.committed.contains_key(id),
         };
         if self.has_seen_exhausted || matches!(request, Some(Request::Init(id, _)) if is_new(id)) {
-            self.decider.spare_id = self.decider.spare_id.or_else(new_id);
+            self.state_machine.spare_producer_id = self.state_machine.spare_producer_id.or_else(new_id);
         }
     }
 
     /// Takes an event in, and says what must be done.
     #[must_use]
-    pub fn step(&mut self, event: Event, at: Stamp) -> Vec<Effect> {
-        let mut step = Step { at, out: Vec::new() };
+    pub fn step(&mut self, event: Event, at: Now) -> Vec<Effect> {
+        let mut ctx = StepContext {
+            at,
+            effects: Vec::new(),
+        };
         match event {
-            Event::Asked(to, request) => self.ask(&mut step, to, request),
-            Event::Written(write, outcome) => {
-                self.writes.written(write, outcome, &mut step.out);
-                while let Some(write) = self.writes.settled() {
-                    self.settle(&mut step, write);
+            Event::Request(to, request) => self.handle_request(&mut ctx, to, request),
+            Event::WriteCompleted(write, outcome) => {
+                self.writes.on_outcome(write, outcome, &mut ctx.effects);
+                while let Some(write) = self.writes.pop_completed() {
+                    self.complete_write(&mut ctx, write);
                 }
             }
-            Event::Marked(marked) => self.marked(&mut step, marked),
-            Event::Tick => self.tick(&mut step),
+            Event::MarkersWritten(marker_result) => self.on_markers_written(&mut ctx, marker_result),
+            Event::Tick => self.tick(&mut ctx),
         }
-        step.out
+        ctx.effects
     }
 
     /// When [`Event::Tick`] is due.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
-        self.timers.next()
+        self.timers.next_deadline()
     }
 
     /// How many transactional ids there are.
@@ -153,78 +162,86 @@ impl Shard {
         self.committed.len()
     }
 
-    fn ask(&mut self, step: &mut Step, to: ReplyId, request: Request) {
+    fn handle_request(&mut self, ctx: &mut StepContext, to: ReplyId, request: Request) {
         let id = match &request {
             Request::Init(id, _) | Request::Add(id, _) | Request::End(id, _) => id.clone(),
-            Request::Describe(id) => return step.reply(to, self.described(id)),
-            Request::List => return step.reply(to, Ok(Answer::Listed(self.listed()))),
+            Request::Describe(id) => return ctx.reply(to, self.describe(id)),
+            Request::List => return ctx.reply(to, Ok(TxnResponse::Listing(self.list()))),
         };
-        let newest = match self.writes.newest(&id) {
+        let newest = match self.writes.latest(&id) {
             // Else each attempt would take another epoch while the log is down (BC-107).
-            Some((write, _)) if write.is_in_trouble() => return step.reply(to, Err(Refusal::Concurrent)),
+            Some((write, _)) if write.is_failed_or_timed_out() => {
+                return ctx.reply(to, Err(Refusal::ConcurrentTransactions));
+            }
             Some((_, record)) => record.value.as_ref(),
             None => self.committed.get(&id),
         };
-        let decided = match &request {
-            Request::Init(_, init) => self.decider.init(newest, *init, step.at.wall_ms),
-            Request::Add(_, add) => decide::add(newest, add, step.at.wall_ms),
-            Request::End(_, end) => self.decider.end(newest, *end, step.at.wall_ms),
+        let outcome = match &request {
+            Request::Init(_, init) => self.state_machine.init_producer_id(newest, *init, ctx.at.wall_ms),
+            Request::Add(_, add) => decide::add_partitions(newest, add, ctx.at.wall_ms),
+            Request::End(_, end) => self.state_machine.end_txn(newest, *end, ctx.at.wall_ms),
             Request::Describe(_) | Request::List => return,
         };
-        let reply = match decided {
-            Ok(Decided::Hold) => return self.hold(step, id, to, request),
-            Ok(Decided::Write(value, reply)) => {
-                self.write(step, &id, value);
+        let reply = match outcome {
+            Ok(Transition::Defer) => return self.defer(ctx, id, to, request),
+            Ok(Transition::Write(value, reply)) => {
+                self.write(ctx, &id, value);
                 reply
             }
-            Ok(Decided::Answer(answer)) => Ok(answer),
-            Err(why) => Err(why),
+            Ok(Transition::Respond(response)) => Ok(response),
+            Err(reason) => Err(reason),
         };
         if is_selected(Mutant::TransactionAnsweredBeforeWritten) {
-            return step.reply(to, reply);
+            return ctx.reply(to, reply);
         }
-        self.writes.reply(&id, to, reply, &mut step.out);
+        self.writes.reply(&id, to, reply, &mut ctx.effects);
     }
 
-    fn hold(&mut self, step: &Step, id: TransactionalId, to: ReplyId, request: Request) {
-        if !self.held.contains_key(&id) {
-            self.timers
-                .set(Timer::Hold(id.clone()), step.at.now.after(self.settings.hold_max));
+    fn defer(&mut self, ctx: &StepContext, id: TransactionalId, to: ReplyId, request: Request) {
+        if !self.deferred.contains_key(&id) {
+            self.timers.set(
+                Timer::Deferred(id.clone()),
+                ctx.at.now.after(self.settings.defer_timeout),
+            );
         }
-        self.held.entry(id).or_default().push((to, request));
+        self.deferred.entry(id).or_default().push((to, request));
     }
 
     /// What was held is decided now, or held anew.
-    fn release(&mut self, step: &mut Step, id: &TransactionalId) {
-        if let Some(held) = self.held.remove(id) {
-            self.timers.cancel(&Timer::Hold(id.clone()));
-            held.into_iter()
-                .for_each(|(to, request)| self.ask(step, to, request));
+    fn resume_deferred(&mut self, ctx: &mut StepContext, id: &TransactionalId) {
+        if let Some(txn) = self.deferred.remove(id) {
+            self.timers.cancel(&Timer::Deferred(id.clone()));
+            txn.into_iter()
+                .for_each(|(to, request)| self.handle_request(ctx, to, request));
         }
     }
 
-    fn write(&mut self, step: &mut Step, id: &TransactionalId, value: Transaction) {
+    fn write(&mut self, ctx: &mut StepContext, id: &TransactionalId, value: TransactionMetadata) {
         if is_selected(Mutant::MarkersBeforeDecision)
-            && let Some(marker) = self.marker_of(&value)
+            && let Some(marker) = self.marker_for(&value)
         {
             let (id, partitions) = (id.clone(), value.partitions.iter().cloned().collect());
-            step.out.push(Effect::Mark(Marking {
+            ctx.effects.push(Effect::WriteMarkers(MarkerRequest {
                 id,
                 marker,
                 partitions,
             }));
         }
         let record = self.record(id.clone(), Some(value));
-        self.writes.begin(vec![record], &mut step.out);
+        self.writes.enqueue(vec![record], &mut ctx.effects);
     }
 
-    fn record(&self, id: TransactionalId, value: Option<Transaction>) -> Record {
-        let level = self.decider.level;
-        Record { id, value, level }
+    fn record(&self, id: TransactionalId, value: Option<TransactionMetadata>) -> Record {
+        let level = self.state_machine.txn_version;
+        Record {
+            id,
+            value,
+            txn_version: level,
+        }
     }
 
-    fn settle(&mut self, step: &mut Step, write: Write) {
-        step.out.extend(
+    fn complete_write(&mut self, ctx: &mut StepContext, write: PendingWrite) {
+        ctx.effects.extend(
             write
                 .replies
                 .into_iter()
@@ -232,65 +249,68 @@ impl Shard {
         );
         for record in write.records {
             let id = record.id.clone();
-            if write.outcome == Some(Outcome::Committed) {
-                let decided = record.value.as_ref().and_then(|value| match value.state {
-                    State::Prepare(decision) => Some((decision, value.partitions.clone())),
+            if write.outcome == Some(WriteOutcome::Committed) {
+                let outcome = record.value.as_ref().and_then(|value| match value.state {
+                    TxnState::Prepare(txn_result) => Some((txn_result, value.partitions.clone())),
                     _ => None,
                 });
                 self.replay(record);
-                if let Some((decision, partitions)) = decided {
-                    step.out.push(Effect::Notice(Notice::Decided(decision)));
-                    self.begin_ending(&id, partitions);
-                    self.go_on_ending(step, &id);
+                if let Some((txn_result, partitions)) = outcome {
+                    ctx.effects.push(Effect::Notice(TxnNotice::Prepared(txn_result)));
+                    self.track_markers(&id, partitions);
+                    self.send_markers_or_complete(ctx, &id);
                 }
-            } else if self.writes.newest(&id).is_none() {
+            } else if self.writes.latest(&id).is_none() {
                 // If what counts now is a Prepare record, this came after its markers.
-                self.begin_ending(&id, BTreeSet::new());
-                self.timers
-                    .set(Timer::Again(id.clone()), step.at.now.after(COMPLETED_AGAIN_AFTER));
-                self.release(step, &id);
+                self.track_markers(&id, BTreeSet::new());
+                self.timers.set(
+                    Timer::RetryMarkers(id.clone()),
+                    ctx.at.now.after(COMPLETE_RETRY_BACKOFF),
+                );
+                self.resume_deferred(ctx, &id);
             }
         }
     }
 
-    fn marker_of(&self, value: &Transaction) -> Option<Marker> {
-        let State::Prepare(decision) = value.state else {
+    fn marker_for(&self, value: &TransactionMetadata) -> Option<TxnMarker> {
+        let TxnState::Prepare(txn_result) = value.state else {
             return None;
         };
-        Some(Marker {
+        Some(TxnMarker {
             producer: value.producer,
-            decision,
-            coordinator_epoch: self.under,
+            txn_result,
+            coordinator_epoch: self.coordinator_epoch,
             version: value.version,
         })
     }
 
     /// If what is committed of the id is a decision: these partitions lack its marker.
-    fn begin_ending(&mut self, id: &TransactionalId, unmarked: BTreeSet<TopicPartition>) {
-        if let Some(marker) = self.committed.get(id).and_then(|value| self.marker_of(value)) {
-            self.endings.insert(id.clone(), Ending::new(marker, unmarked));
+    fn track_markers(&mut self, id: &TransactionalId, remaining: BTreeSet<TopicPartition>) {
+        if let Some(marker) = self.committed.get(id).and_then(|value| self.marker_for(value)) {
+            self.pending_markers
+                .insert(id.clone(), PendingMarkers::new(marker, remaining));
         }
     }
 
     /// Sends the markers that are not on their way, or completes the transaction where none is missing.
-    fn go_on_ending(&mut self, step: &mut Step, id: &TransactionalId) {
-        let Some(ending) = self.endings.get_mut(id) else {
+    fn send_markers_or_complete(&mut self, ctx: &mut StepContext, id: &TransactionalId) {
+        let Some(pending) = self.pending_markers.get_mut(id) else {
             return;
         };
-        let marker = ending.marker;
-        if ending.unmarked.is_empty() {
-            self.endings.remove(id);
-            let completed = decide::completed(&self.committed[id], marker.decision, step.at.wall_ms);
-            self.write(step, id, completed);
-            return self.release(step, id);
+        let marker = pending.marker;
+        if pending.remaining.is_empty() {
+            self.pending_markers.remove(id);
+            let completed = decide::prepare_complete(&self.committed[id], marker.txn_result, ctx.at.wall_ms);
+            self.write(ctx, id, completed);
+            return self.resume_deferred(ctx, id);
         }
-        let (id, partitions) = (id.clone(), ending.attempt());
-        if ending.has_become_stuck() {
-            step.out
-                .push(Effect::Notice(Notice::Stuck(id.clone(), partitions.clone())));
+        let (id, partitions) = (id.clone(), pending.start_attempt());
+        if pending.has_become_stuck() {
+            ctx.effects
+                .push(Effect::Notice(TxnNotice::Stuck(id.clone(), partitions.clone())));
         }
         if !partitions.is_empty() {
-            step.out.push(Effect::Mark(Marking {
+            ctx.effects.push(Effect::WriteMarkers(MarkerRequest {
                 id,
                 marker,
                 partitions,
@@ -298,105 +318,108 @@ impl Shard {
         }
     }
 
-    fn marked(&mut self, step: &mut Step, marked: Marked) {
-        let id = marked.id.clone();
-        let Some(ending) = self.endings.get_mut(&id) else {
+    fn on_markers_written(&mut self, ctx: &mut StepContext, marker_result: MarkerResult) {
+        let id = marker_result.id.clone();
+        let Some(pending) = self.pending_markers.get_mut(&id) else {
             return;
         };
-        ending.marked(marked);
-        if ending.unmarked.is_empty() {
-            self.go_on_ending(step, &id);
-        } else if !ending.failed.is_empty() {
+        pending.on_result(marker_result);
+        if pending.remaining.is_empty() {
+            self.send_markers_or_complete(ctx, &id);
+        } else if !pending.failed.is_empty() {
             self.timers
-                .set(Timer::Again(id), step.at.now.after(ending.pause()));
+                .set(Timer::RetryMarkers(id), ctx.at.now.after(pending.backoff()));
         }
     }
 
-    fn tick(&mut self, step: &mut Step) {
-        while let Some(timer) = self.timers.due(step.at.now) {
+    fn tick(&mut self, ctx: &mut StepContext) {
+        while let Some(timer) = self.timers.pop_due(ctx.at.now) {
             match timer {
-                Timer::Hold(id) => {
-                    for (to, _) in self.held.remove(&id).unwrap_or_default() {
-                        step.reply(to, Err(Refusal::Concurrent));
+                Timer::Deferred(id) => {
+                    for (to, _) in self.deferred.remove(&id).unwrap_or_default() {
+                        ctx.reply(to, Err(Refusal::ConcurrentTransactions));
                     }
                 }
-                Timer::Again(id) => self.go_on_ending(step, &id),
-                Timer::Timeouts => self.abort_timed_out(step),
-                Timer::Expiry => self.expire(step),
+                Timer::RetryMarkers(id) => self.send_markers_or_complete(ctx, &id),
+                Timer::AbortTimedOut => self.abort_timed_out(ctx),
+                Timer::Expiry => self.expire_ids(ctx),
             }
         }
     }
 
     /// T-30. What cannot be written now is found again by the next look.
-    fn abort_timed_out(&mut self, step: &mut Step) {
-        let now_ms = step.at.wall_ms;
-        let is_over = |held: &Transaction| {
-            let end_ms = held
-                .started_ms
-                .unwrap_or(0)
-                .saturating_add(held.timeout_ms.into());
-            held.state == State::Ongoing && held.timeout_ms != NEVER_TIMES_OUT && end_ms < now_ms
+    fn abort_timed_out(&mut self, ctx: &mut StepContext) {
+        let now_ms = ctx.at.wall_ms;
+        let is_timed_out = |txn: &TransactionMetadata| {
+            let end_ms = txn.started_ms.unwrap_or(0).saturating_add(txn.timeout_ms.into());
+            txn.state == TxnState::Ongoing && txn.timeout_ms != NEVER_TIMES_OUT && end_ms < now_ms
         };
-        for (id, held) in self.all(is_over) {
-            if let Ok(aborted) = self.decider.fenced(&held, now_ms) {
-                self.write(step, &id, aborted);
-                step.out
-                    .push(Effect::Notice(Notice::TimedOut(id, held.timeout_ms)));
+        for (id, txn) in self.idle_matching(is_timed_out) {
+            if let Ok(aborted) = self.state_machine.fence_producer(&txn, now_ms) {
+                self.write(ctx, &id, aborted);
+                ctx.effects
+                    .push(Effect::Notice(TxnNotice::TimedOut(id, txn.timeout_ms)));
             }
         }
-        self.timers
-            .set(Timer::Timeouts, step.at.now.after(self.settings.abort_interval));
+        self.timers.set(
+            Timer::AbortTimedOut,
+            ctx.at.now.after(self.settings.abort_interval),
+        );
     }
 
     /// T-31, in as many writes as it takes (BC-109).
-    fn expire(&mut self, step: &mut Step) {
-        let used_ms = step.at.wall_ms.saturating_sub(self.settings.id_expiration_ms);
-        let is_unused = |held: &Transaction| {
-            matches!(held.state, State::Empty | State::Complete(_)) && held.updated_ms <= used_ms
+    fn expire_ids(&mut self, ctx: &mut StepContext) {
+        let used_ms = ctx.at.wall_ms.saturating_sub(self.settings.id_expiration_ms);
+        let is_unused = |txn: &TransactionMetadata| {
+            matches!(txn.state, TxnState::Empty | TxnState::Complete(_)) && txn.updated_ms <= used_ms
         };
-        let unused = self.all(is_unused).into_iter();
+        let unused = self.idle_matching(is_unused).into_iter();
         let tombstones: Vec<Record> = unused.map(|(id, _)| self.record(id, None)).collect();
         if !tombstones.is_empty() {
-            step.out.push(Effect::Notice(Notice::Expired(tombstones.len())));
+            ctx.effects
+                .push(Effect::Notice(TxnNotice::Expired(tombstones.len())));
         }
-        for part in shard::in_parts(tombstones, |record| record.id.as_str().len()) {
-            self.writes.begin(part, &mut step.out);
+        for part in shard::split_into_batches(tombstones, |record| record.id.as_str().len()) {
+            self.writes.enqueue(part, &mut ctx.effects);
         }
         self.timers
-            .set(Timer::Expiry, step.at.now.after(self.settings.expiry_interval));
+            .set(Timer::Expiry, ctx.at.now.after(self.settings.expiry_interval));
     }
 
     /// The ids of which nothing is being written, and this holds.
-    fn all(&self, holds: impl Fn(&Transaction) -> bool) -> Vec<(TransactionalId, Transaction)> {
+    fn idle_matching(
+        &self,
+        predicate: impl Fn(&TransactionMetadata) -> bool,
+    ) -> Vec<(TransactionalId, TransactionMetadata)> {
         let found = self
             .committed
             .iter()
-            .filter(|(id, held)| holds(held) && self.writes.newest(id).is_none());
-        found.map(|(id, held)| (id.clone(), held.clone())).collect()
+            .filter(|(id, txn)| predicate(txn) && self.writes.latest(id).is_none());
+        found.map(|(id, txn)| (id.clone(), txn.clone())).collect()
     }
 
     /// D-4. While markers are written, with the partitions that lack theirs.
-    fn described(&self, id: &TransactionalId) -> Reply {
-        let mut held = Box::new(self.committed.get(id).ok_or(Refusal::NotFound)?.clone());
-        if let Some(ending) = self.endings.get(id) {
-            held.partitions.clone_from(&ending.unmarked);
+    fn describe(&self, id: &TransactionalId) -> Reply {
+        let mut txn = Box::new(self.committed.get(id).ok_or(Refusal::NotFound)?.clone());
+        if let Some(pending) = self.pending_markers.get(id) {
+            txn.partitions.clone_from(&pending.remaining);
         }
-        Ok(Answer::Described(held))
+        Ok(TxnResponse::Description(txn))
     }
 
-    fn listed(&self) -> Vec<Listed> {
-        let listed = |(id, held): (&TransactionalId, &Transaction)| Listed {
+    fn list(&self) -> Vec<TransactionListing> {
+        let listed = |(id, txn): (&TransactionalId, &TransactionMetadata)| TransactionListing {
             id: id.clone(),
-            producer_id: held.producer.id,
-            state: held.state,
-            started_ms: held.started_ms,
+            producer_id: txn.producer.id,
+            state: txn.state,
+            started_ms: txn.started_ms,
         };
         self.committed.iter().map(listed).collect()
     }
 }
 
-impl Step {
+impl StepContext {
     fn reply(&mut self, to: ReplyId, reply: Reply) {
-        self.out.push(Effect::Reply { to, reply });
+        self.effects.push(Effect::Reply { to, reply });
     }
 }

@@ -5,62 +5,63 @@ use std::collections::BTreeMap;
 use super::names::TransactionalId;
 use super::record::Record;
 use super::request::{Effect, Refusal, Reply};
-use crate::shard::{Outcome, ReplyId, Unwritten, WriteId};
+use crate::shard::{ReplyId, WriteError, WriteId, WriteOutcome};
 
 /// A write under way.
 #[derive(Clone, Debug)]
-pub(super) struct Write {
+pub(super) struct PendingWrite {
     pub records: Vec<Record>,
     /// Answers that are given when it is committed.
     pub replies: Vec<(ReplyId, Reply)>,
     /// What was last heard of it.
-    pub outcome: Option<Outcome>,
+    pub outcome: Option<WriteOutcome>,
 }
 
-impl Write {
+impl PendingWrite {
     /// Whether there is no telling when it counts, or if: nothing is built on it.
-    pub fn is_in_trouble(&self) -> bool {
-        self.outcome.is_some_and(|outcome| outcome != Outcome::Committed)
+    pub fn is_failed_or_timed_out(&self) -> bool {
+        self.outcome
+            .is_some_and(|outcome| outcome != WriteOutcome::Committed)
     }
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Writes {
-    queue: BTreeMap<WriteId, Write>,
+pub(super) struct PendingWrites {
+    queue: BTreeMap<WriteId, PendingWrite>,
     /// Of each id that has one, its newest write and the place in it.
-    newest: BTreeMap<TransactionalId, (WriteId, usize)>,
-    last: WriteId,
+    latest: BTreeMap<TransactionalId, (WriteId, usize)>,
+    last_id: WriteId,
 }
 
-impl Writes {
-    pub fn begin(&mut self, records: Vec<Record>, out: &mut Vec<Effect>) {
-        self.last.0 += 1;
-        for (place, record) in records.iter().enumerate() {
-            self.newest.insert(record.id.clone(), (self.last, place));
+impl PendingWrites {
+    pub fn enqueue(&mut self, records: Vec<Record>, out: &mut Vec<Effect>) {
+        self.last_id.0 += 1;
+        for (index, record) in records.iter().enumerate() {
+            self.latest.insert(record.id.clone(), (self.last_id, index));
         }
-        let write = Write {
+        let write = PendingWrite {
             records: records.clone(),
             replies: Vec::new(),
             outcome: None,
         };
-        self.queue.insert(self.last, write);
+        self.queue.insert(self.last_id, write);
         out.push(Effect::Append {
-            write: self.last,
+            write: self.last_id,
             records,
         });
     }
 
     /// The newest write of an id, and what it says of it.
-    pub fn newest(&self, id: &TransactionalId) -> Option<(&Write, &Record)> {
-        let (write, place) = self.newest.get(id)?;
+    pub fn latest(&self, id: &TransactionalId) -> Option<(&PendingWrite, &Record)> {
+        let (write, index) = self.latest.get(id)?;
         let write = &self.queue[write];
-        Some((write, &write.records[*place]))
+        Some((write, &write.records[*index]))
     }
 
     /// Answers as soon as all that was decided of the id is committed.
     pub fn reply(&mut self, id: &TransactionalId, to: ReplyId, reply: Reply, out: &mut Vec<Effect>) {
         match self
-            .newest
+            .latest
             .get(id)
             .and_then(|(write, _)| self.queue.get_mut(write))
         {
@@ -70,37 +71,37 @@ impl Writes {
     }
 
     /// Takes note of an outcome. Who waits for a write that is in trouble hears so at once.
-    pub fn written(&mut self, id: WriteId, outcome: Outcome, out: &mut Vec<Effect>) {
+    pub fn on_outcome(&mut self, id: WriteId, outcome: WriteOutcome, out: &mut Vec<Effect>) {
         let Some(write) = self.queue.get_mut(&id) else {
             return;
         };
         write.outcome = Some(outcome);
-        let why = match outcome {
-            Outcome::Committed => return,
-            Outcome::Refused(why) => why,
-            Outcome::Overdue => Unwritten::Unavailable,
+        let reason = match outcome {
+            WriteOutcome::Committed => return,
+            WriteOutcome::Failed(reason) => reason,
+            WriteOutcome::TimedOut => WriteError::NotEnoughReplicas,
         };
         out.extend(write.replies.drain(..).map(|(to, _)| Effect::Reply {
             to,
-            reply: Err(Refusal::Unwritten(why)),
+            reply: Err(Refusal::WriteFailed(reason)),
         }));
     }
 
     /// Takes out the oldest write, if it has come to its end.
-    pub fn settled(&mut self) -> Option<Write> {
+    pub fn pop_completed(&mut self) -> Option<PendingWrite> {
         let oldest = self.queue.first_entry()?;
         oldest
             .get()
             .outcome
-            .filter(|outcome| *outcome != Outcome::Overdue)?;
+            .filter(|outcome| *outcome != WriteOutcome::TimedOut)?;
         let (name, write) = oldest.remove_entry();
         for record in &write.records {
             if self
-                .newest
+                .latest
                 .get(&record.id)
                 .is_some_and(|(newest, _)| *newest == name)
             {
-                self.newest.remove(&record.id);
+                self.latest.remove(&record.id);
             }
         }
         Some(write)

@@ -4,24 +4,24 @@ use super::*;
 use crate::testing::{at, cluster, fenced};
 
 /// Broker 1, its neighbours, and what it has said at once.
-struct Scene {
+struct Fixture {
     witness: Witness,
     now: Moment,
     /// Who does not answer; with silence, the question stays open.
-    away: BTreeMap<i32, FailureKind>,
-    open: Vec<Neighbour>,
+    failing: BTreeMap<i32, FailureKind>,
+    in_flight: Vec<Neighbour>,
     urgent: Vec<String>,
 }
 
-impl Scene {
-    fn of(image: &Image) -> Self {
+impl Fixture {
+    fn new(image: &Image) -> Self {
         let mut witness = Witness::new(BrokerId(1), Duration::from_secs(9), at(0));
-        witness.watch(image);
+        witness.update_neighbours(image);
         Self {
             witness,
             now: at(0),
-            away: BTreeMap::new(),
-            open: Vec::new(),
+            failing: BTreeMap::new(),
+            in_flight: Vec::new(),
             urgent: Vec::new(),
         }
     }
@@ -29,90 +29,92 @@ impl Scene {
     fn step(&mut self, event: Event) {
         for effect in self.witness.step(event, self.now) {
             match effect {
-                Effect::Ask(neighbour) => self.open.push(neighbour),
-                Effect::Testify {
-                    testimony,
+                Effect::Probe(neighbour) => self.in_flight.push(neighbour),
+                Effect::Report {
+                    witness_reports,
                     is_urgent: true,
                 } => {
-                    let doubts = testimony.iter().filter_map(|it| Some((it.broker, it.suspicion?)));
-                    let doubts =
-                        doubts.map(|(id, it)| format!("{id} {:?} {}", it.kind, it.duration.as_millis()));
-                    self.urgent.push(doubts.collect::<Vec<_>>().join(", "));
+                    let suspicions = witness_reports
+                        .iter()
+                        .filter_map(|it| Some((it.broker, it.suspicion?)));
+                    let suspicions =
+                        suspicions.map(|(id, it)| format!("{id} {:?} {}", it.kind, it.duration.as_millis()));
+                    self.urgent.push(suspicions.collect::<Vec<_>>().join(", "));
                 }
-                Effect::Testify { .. } => {}
+                Effect::Report { .. } => {}
             }
         }
     }
 
-    fn until(&mut self, ms: u64) -> Vec<String> {
+    fn run_until(&mut self, ms: u64) -> Vec<String> {
         while let Some(due) = self.witness.next_tick().filter(|due| *due <= at(ms)) {
             self.now = self.now.max(due);
             self.step(Event::Tick);
-            for neighbour in std::mem::take(&mut self.open) {
-                match self.away.get(&neighbour.0.0) {
-                    None => self.step(Event::Answered(neighbour)),
-                    Some(FailureKind::Unresponsive) => self.open.push(neighbour),
-                    Some(sign) => self.step(Event::Unanswered(neighbour, *sign)),
+            for neighbour in std::mem::take(&mut self.in_flight) {
+                match self.failing.get(&neighbour.0.0) {
+                    None => self.step(Event::ProbeSucceeded(neighbour)),
+                    Some(FailureKind::Unresponsive) => self.in_flight.push(neighbour),
+                    Some(kind) => self.step(Event::ProbeFailed(neighbour, *kind)),
                 }
             }
         }
         std::mem::take(&mut self.urgent)
     }
 
-    fn known(&self) -> Vec<i32> {
-        self.witness.told.iter().map(|it| it.broker.0).collect()
+    fn reported_brokers(&self) -> Vec<i32> {
+        self.witness.last_reports.iter().map(|it| it.broker.0).collect()
     }
 }
 
 #[test]
 fn two_on_either_side_are_watched_and_none_that_is_fenced() {
-    let mut scene = Scene::of(&cluster(9));
-    assert!(scene.until(1000).is_empty());
-    assert_eq!(scene.known(), [2, 3, 8, 9]);
-    scene.witness.watch(&fenced(&cluster(9), 2));
-    scene.until(2000);
-    assert_eq!(scene.known(), [3, 4, 8, 9]);
-    assert_eq!(Scene::of(&cluster(1)).witness.next_tick(), None);
+    let mut fixture = Fixture::new(&cluster(9));
+    assert!(fixture.run_until(1000).is_empty());
+    assert_eq!(fixture.reported_brokers(), [2, 3, 8, 9]);
+    fixture.witness.update_neighbours(&fenced(&cluster(9), 2));
+    fixture.run_until(2000);
+    assert_eq!(fixture.reported_brokers(), [3, 4, 8, 9]);
+    assert_eq!(Fixture::new(&cluster(1)).witness.next_tick(), None);
 }
 
 #[test]
 fn a_silence_is_told_after_a_second_then_often_and_taken_back_at_once() {
-    let mut scene = Scene::of(&cluster(3));
-    scene.until(100);
-    scene.away.insert(2, FailureKind::Unresponsive);
+    let mut fixture = Fixture::new(&cluster(3));
+    fixture.run_until(100);
+    fixture.failing.insert(2, FailureKind::Unresponsive);
     assert_eq!(
-        scene.until(1400),
+        fixture.run_until(1400),
         ["2 Silence 1000", "2 Silence 1100", "2 Silence 1200"]
     );
-    scene.away.clear();
-    assert_eq!(scene.until(5000), ["2 Silence 1300", ""]);
+    fixture.failing.clear();
+    assert_eq!(fixture.run_until(5000), ["2 Silence 1300", ""]);
 }
 
 #[test]
 fn a_closed_port_is_told_at_once_and_in_no_hurry_after_a_session_timeout() {
-    let mut scene = Scene::of(&cluster(3));
-    scene.until(100);
-    scene.away.insert(3, FailureKind::ClosedPort);
-    assert_eq!(scene.until(300), ["3 ClosedPort 0", "3 ClosedPort 100"]);
-    assert_eq!(scene.until(60_000).last().unwrap(), "3 ClosedPort 8900");
+    let mut fixture = Fixture::new(&cluster(3));
+    fixture.run_until(100);
+    fixture.failing.insert(3, FailureKind::ClosedPort);
+    assert_eq!(fixture.run_until(300), ["3 ClosedPort 0", "3 ClosedPort 100"]);
+    assert_eq!(fixture.run_until(60_000).last().unwrap(), "3 ClosedPort 8900");
 }
 
 /// Its address may be wrong, or its port not open yet.
 #[test]
 fn nothing_is_said_of_one_that_never_answered() {
-    let mut scene = Scene::of(&cluster(3));
-    scene.away = BTreeMap::from([(2, FailureKind::ClosedPort), (3, FailureKind::Unresponsive)]);
-    assert!(scene.until(10_000).is_empty());
-    assert!(scene.known().is_empty());
+    let mut fixture = Fixture::new(&cluster(3));
+    fixture.failing = BTreeMap::from([(2, FailureKind::ClosedPort), (3, FailureKind::Unresponsive)]);
+    assert!(fixture.run_until(10_000).is_empty());
+    assert!(fixture.reported_brokers().is_empty());
 }
 
 #[test]
 fn who_stood_still_himself_holds_it_against_nobody() {
-    let mut scene = Scene::of(&cluster(3));
-    scene.until(100);
-    scene.away.insert(2, FailureKind::Unresponsive);
-    scene.until(200);
-    scene.now = at(30_000);
-    assert!(scene.until(30_400).is_empty());
-    assert_eq!(scene.until(30_800), ["2 Silence 1050"]);
+    let mut fixture = Fixture::new(&cluster(3));
+    fixture.run_until(100);
+    fixture.failing.insert(2, FailureKind::Unresponsive);
+    fixture.run_until(200);
+    fixture.now = at(30_000);
+    assert!(fixture.run_until(30_400).is_empty());
+    assert_eq!(fixture.run_until(30_800), ["2 Silence 1050"]);
 }

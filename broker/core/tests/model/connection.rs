@@ -3,29 +3,31 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::pipeline::{Effect, Ending, Event, Kind, Limits, Overlap, Pipeline, RequestId};
+use broker_core::pipeline::{
+    Effect, Event, Pipeline, PipelineLimits, Pipelining, RequestId, RequestKind, RequestOutcome,
+};
 use proptest::prelude::*;
 
 /// One thing that happens on the connection, if it can.
 #[derive(Clone, Copy, Debug)]
 pub enum Step {
     /// The client has sent a request of so many bytes; it is read if the pipeline wants one.
-    Arrive(Kind, usize),
+    Arrive(RequestKind, usize),
     /// The n-th running Produce has appended.
     Append(usize),
     /// The n-th running request ends.
-    End(usize, Ending),
+    End(usize, RequestOutcome),
     /// The oldest answer on its way is written out.
     Write,
 }
 
 pub fn script(count: usize) -> impl Strategy<Value = Vec<Step>> {
-    let kind = prop_oneof![3 => Just(Kind::Produce), 1 => Just(Kind::Barrier)];
-    let ending = prop_oneof![9 => Just(Ending::Answer), 2 => Just(Ending::Silence), 1 => Just(Ending::Close)];
+    let kind = prop_oneof![3 => Just(RequestKind::Produce), 1 => Just(RequestKind::Barrier)];
+    let outcome = prop_oneof![9 => Just(RequestOutcome::Respond), 2 => Just(RequestOutcome::NoResponse), 1 => Just(RequestOutcome::Close)];
     let one = prop_oneof![
         4 => (kind, 1..40usize).prop_map(|(kind, bytes)| Step::Arrive(kind, bytes)),
         4 => (0..4usize).prop_map(Step::Append),
-        4 => (0..4usize, ending).prop_map(|(nth, ending)| Step::End(nth, ending)),
+        4 => (0..4usize, outcome).prop_map(|(nth, outcome)| Step::End(nth, outcome)),
         4 => Just(Step::Write),
     ];
     prop::collection::vec(one, 1..count)
@@ -36,7 +38,7 @@ enum State {
     Waiting,
     Running,
     Appended,
-    Ended(Ending),
+    Ended(RequestOutcome),
     Writing,
     Done,
 }
@@ -45,26 +47,26 @@ enum State {
 pub fn check(script: &[Step]) -> Result<(), String> {
     run(
         script,
-        Overlap::Produce(Limits {
+        Pipelining::Produce(PipelineLimits {
             requests: 4,
             bytes: 100,
         }),
     )?;
-    run(script, Overlap::None)
+    run(script, Pipelining::None)
 }
 
 struct Connection {
     pipeline: Pipeline,
-    overlap: Overlap,
-    requests: BTreeMap<RequestId, (Kind, State)>,
+    pipelining: Pipelining,
+    requests: BTreeMap<RequestId, (RequestKind, State)>,
     closed: bool,
 }
 
-fn run(script: &[Step], overlap: Overlap) -> Result<(), String> {
-    let pipeline = Pipeline::new(overlap);
+fn run(script: &[Step], pipelining: Pipelining) -> Result<(), String> {
+    let pipeline = Pipeline::new(pipelining);
     let mut connection = Connection {
         pipeline,
-        overlap,
+        pipelining,
         requests: BTreeMap::new(),
         closed: false,
     };
@@ -78,7 +80,7 @@ impl Connection {
     fn step(&mut self, step: Step) -> Result<(), String> {
         let event = match step {
             Step::Arrive(kind, bytes) => {
-                if !self.pipeline.wants_request() {
+                if !self.pipeline.can_read_request() {
                     return Ok(());
                 }
                 self.requests
@@ -87,20 +89,20 @@ impl Connection {
             }
             Step::Append(nth) => {
                 let Some(id) = self.nth(nth, |kind, state| {
-                    kind == Kind::Produce && state == State::Running
+                    kind == RequestKind::Produce && state == State::Running
                 }) else {
                     return Ok(());
                 };
                 self.set(id, State::Appended);
                 Event::Appended(id)
             }
-            Step::End(nth, ending) => {
+            Step::End(nth, outcome) => {
                 let running = |_, state| matches!(state, State::Running | State::Appended);
                 let Some(id) = self.nth(nth, running) else {
                     return Ok(());
                 };
-                self.set(id, State::Ended(ending));
-                Event::Ended(id, ending)
+                self.set(id, State::Ended(outcome));
+                Event::Completed(id, outcome)
             }
             Step::Write => {
                 let Some(id) = self.nth(0, |_, state| state == State::Writing) else {
@@ -116,7 +118,7 @@ impl Connection {
         Ok(())
     }
 
-    fn nth(&self, nth: usize, fits: impl Fn(Kind, State) -> bool) -> Option<RequestId> {
+    fn nth(&self, nth: usize, fits: impl Fn(RequestKind, State) -> bool) -> Option<RequestId> {
         let fitting = self
             .requests
             .iter()
@@ -134,17 +136,17 @@ impl Connection {
         }
         match effect {
             Effect::Start(id) => {
-                self.may_start(id)?;
+                self.check_start(id)?;
                 self.set(id, State::Running);
             }
             Effect::Send(id) => {
-                if self.requests[&id].1 != State::Ended(Ending::Answer) {
+                if self.requests[&id].1 != State::Ended(RequestOutcome::Respond) {
                     return Err(format!("only what has an answer is sent: {id:?}"));
                 }
                 let unsent = |state: &State| {
                     !matches!(
                         state,
-                        State::Writing | State::Done | State::Ended(Ending::Silence)
+                        State::Writing | State::Done | State::Ended(RequestOutcome::NoResponse)
                     )
                 };
                 if self.requests.range(..id).any(|(_, (_, state))| unsent(state)) {
@@ -153,9 +155,10 @@ impl Connection {
                 self.set(id, State::Writing);
             }
             Effect::Close => {
-                let closing = self.nth(0, |_, state| state == State::Ended(Ending::Close));
+                let closing = self.nth(0, |_, state| state == State::Ended(RequestOutcome::Close));
                 let closing = closing.ok_or("only a request closes a connection")?;
-                let unsent = |state: &State| !matches!(state, State::Done | State::Ended(Ending::Silence));
+                let unsent =
+                    |state: &State| !matches!(state, State::Done | State::Ended(RequestOutcome::NoResponse));
                 if self
                     .requests
                     .range(..closing)
@@ -169,13 +172,13 @@ impl Connection {
         Ok(())
     }
 
-    fn may_start(&self, id: RequestId) -> Result<(), String> {
+    fn check_start(&self, id: RequestId) -> Result<(), String> {
         let kind = self.requests[&id].0;
         for (earlier, (earlier_kind, state)) in self.requests.range(..id) {
-            let out = matches!(state, State::Done | State::Ended(Ending::Silence));
-            let overlaps = matches!(self.overlap, Overlap::Produce(_))
-                && kind == Kind::Produce
-                && *earlier_kind == Kind::Produce;
+            let out = matches!(state, State::Done | State::Ended(RequestOutcome::NoResponse));
+            let overlaps = matches!(self.pipelining, Pipelining::Produce(_))
+                && kind == RequestKind::Produce
+                && *earlier_kind == RequestKind::Produce;
             if !overlaps && !out {
                 return Err(format!("a barrier stands alone: {id:?} beside {earlier:?}"));
             }
@@ -191,11 +194,11 @@ impl Connection {
     /// Whatever is left comes to its end.
     fn finish(mut self) -> Result<(), String> {
         for _ in 0..3 * self.requests.len() {
-            self.step(Step::End(0, Ending::Answer))?;
+            self.step(Step::End(0, RequestOutcome::Respond))?;
             self.step(Step::Write)?;
         }
         let open = self.nth(0, |_, state| {
-            !matches!(state, State::Done | State::Ended(Ending::Silence))
+            !matches!(state, State::Done | State::Ended(RequestOutcome::NoResponse))
         });
         match open {
             Some(id) if !self.closed => Err(format!("every request comes to its end: {id:?} did not")),

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_core::replica::{
-    Assignment, IsrAnswer, IsrRefusal, MinInSync, PartitionState, Proposal, Registration, Standing,
+    AlterPartitionResult, IsrEligibility, IsrProposal, IsrRefusal, LeaderAndIsr, MinIsr, ReplicaAssignment,
+    ReplicaRegistration,
 };
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId,
@@ -20,20 +21,20 @@ pub const PARTITION: PartitionId = PartitionId {
 
 pub struct Controller {
     pub state: Partition,
-    pub min_in_sync: usize,
-    registrations: BTreeMap<BrokerId, Registration>,
+    pub min_isr: usize,
+    registrations: BTreeMap<BrokerId, ReplicaRegistration>,
     next_broker_epoch: BrokerEpoch,
 }
 
 impl Controller {
-    pub fn new(min_in_sync: usize) -> Self {
+    pub fn new(min_isr: usize) -> Self {
         let brokers: Vec<BrokerId> = (0..3).map(BrokerId).collect();
         let active = |id: &BrokerId| {
             (
                 *id,
-                Registration {
+                ReplicaRegistration {
                     epoch: BrokerEpoch(i64::from(id.0)),
-                    standing: Standing::Active,
+                    eligibility: IsrEligibility::Active,
                 },
             )
         };
@@ -51,27 +52,27 @@ impl Controller {
                 leader_epoch: LeaderEpoch(0),
                 epoch: PartitionEpoch(0),
             },
-            min_in_sync,
+            min_isr,
             registrations: brokers.iter().map(active).collect(),
             next_broker_epoch: BrokerEpoch(10),
         }
     }
 
-    pub fn assignment(&self, me: BrokerId) -> Assignment {
-        Assignment {
+    pub fn assignment(&self, me: BrokerId) -> ReplicaAssignment {
+        ReplicaAssignment {
             partition: PARTITION,
             me,
             state: Arc::new(self.state.clone()),
-            min_in_sync: MinInSync(self.min_in_sync),
+            min_isr: MinIsr(self.min_isr),
             registrations: self.registrations.clone(),
         }
     }
 
     fn is_active(&self, broker: BrokerId) -> bool {
-        self.registrations[&broker].standing == Standing::Active
+        self.registrations[&broker].eligibility == IsrEligibility::Active
     }
 
-    fn lead(&mut self, leader: Option<BrokerId>) {
+    fn set_leader(&mut self, leader: Option<BrokerId>) {
         self.state.leader = leader;
         self.state.leader_epoch = self.state.leader_epoch.next();
         self.state.epoch = self.state.epoch.next();
@@ -88,13 +89,13 @@ impl Controller {
         if let Some(member) = members.get(nth)
             && self.state.leader != Some(*member)
         {
-            self.lead(Some(*member));
+            self.set_leader(Some(*member));
         }
     }
 
     /// The last member stays on the list, so that it is known who has everything (R3.17).
     pub fn fence(&mut self, broker: BrokerId) {
-        self.registrations.get_mut(&broker).unwrap().standing = Standing::Fenced;
+        self.registrations.get_mut(&broker).unwrap().eligibility = IsrEligibility::Fenced;
         if self.state.isr.contains(&broker) && 1 < self.state.isr.len() {
             self.state.isr.retain(|member| *member != broker);
             self.state.epoch = self.state.epoch.next();
@@ -106,7 +107,7 @@ impl Controller {
                 .iter()
                 .copied()
                 .find(|member| self.is_active(*member));
-            self.lead(next);
+            self.set_leader(next);
         }
     }
 
@@ -114,32 +115,32 @@ impl Controller {
         self.next_broker_epoch = self.next_broker_epoch.next();
         self.registrations.insert(
             broker,
-            Registration {
+            ReplicaRegistration {
                 epoch: self.next_broker_epoch,
-                standing: Standing::Active,
+                eligibility: IsrEligibility::Active,
             },
         );
         if self.state.leader.is_none() && self.state.isr.contains(&broker) {
-            self.lead(Some(broker));
+            self.set_leader(Some(broker));
         }
     }
 
     /// What the sender of a proposal is told.
-    pub fn alter(&mut self, sender: BrokerId, proposal: Proposal) -> IsrAnswer {
-        let outcome = self.judge(sender, &proposal);
-        let Proposal {
+    pub fn alter_partition(&mut self, sender: BrokerId, proposal: IsrProposal) -> AlterPartitionResult {
+        let outcome = self.validate(sender, &proposal);
+        let IsrProposal {
             leader_epoch,
             partition_epoch,
             ..
         } = proposal;
-        IsrAnswer {
+        AlterPartitionResult {
             leader_epoch,
             partition_epoch,
             outcome,
         }
     }
 
-    fn judge(&mut self, sender: BrokerId, proposal: &Proposal) -> Result<PartitionState, IsrRefusal> {
+    fn validate(&mut self, sender: BrokerId, proposal: &IsrProposal) -> Result<LeaderAndIsr, IsrRefusal> {
         let state = &mut self.state;
         if proposal.leader_epoch < state.leader_epoch {
             return Err(IsrRefusal::FencedLeaderEpoch);
@@ -152,21 +153,22 @@ impl Controller {
         }
         let fits = |broker: BrokerId, epoch: Option<BrokerEpoch>| {
             let registered = self.registrations[&broker];
-            registered.standing == Standing::Active && epoch.is_none_or(|given| given == registered.epoch)
+            registered.eligibility == IsrEligibility::Active
+                && epoch.is_none_or(|given| given == registered.epoch)
         };
         if !proposal
-            .in_sync
+            .isr
             .iter()
             .all(|member| fits(member.broker, member.epoch))
         {
             return Err(IsrRefusal::Ineligible);
         }
-        state.isr = proposal.in_sync.iter().map(|member| member.broker).collect();
+        state.isr = proposal.isr.iter().map(|member| member.broker).collect();
         state.epoch = state.epoch.next();
-        Ok(PartitionState {
+        Ok(LeaderAndIsr {
             leader: state.leader,
             leader_epoch: state.leader_epoch,
-            in_sync: state.isr.clone(),
+            isr: state.isr.clone(),
             epoch: state.epoch,
         })
     }

@@ -1,6 +1,6 @@
 //! A log that is a list, with the history of leader epochs that Kafka keeps (L-51, L-52).
 
-use broker_core::offsets::{EpochEnd, LogEnd, LogStart};
+use broker_core::offsets::{EpochEndOffset, LogEnd, LogStart};
 use ids::{LeaderEpoch, Offset};
 
 /// A record: the epoch of the leader that wrote it, and a value that is never used twice.
@@ -28,7 +28,7 @@ impl Log {
     pub fn epoch_started(&mut self, epoch: LeaderEpoch, at: LogEnd) {
         assert_eq!(at, self.end(), "a leadership begins at the end of the log");
         self.history
-            .retain(|(held, start)| *held < epoch && *start < at.0);
+            .retain(|(current, start)| *current < epoch && *start < at.0);
         self.history.push((epoch, at.0));
     }
 
@@ -44,21 +44,21 @@ impl Log {
         self.history.retain(|(_, start)| *start < to.0);
     }
 
-    pub fn end_of(&self, epoch: LeaderEpoch) -> Option<EpochEnd> {
+    pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
         let last = self.last_epoch()?;
         if last < epoch {
             return None;
         }
         let (first, first_start) = self.history[0];
         if epoch < first {
-            return Some(EpochEnd {
+            return Some(EpochEndOffset {
                 epoch,
                 end: first_start,
             });
         }
-        let at = self.history.iter().rposition(|(held, _)| *held <= epoch)?;
+        let at = self.history.iter().rposition(|(current, _)| *current <= epoch)?;
         let end = self.history.get(at + 1).map_or(self.end().0, |(_, start)| *start);
-        Some(EpochEnd {
+        Some(EpochEndOffset {
             epoch: self.history[at].0,
             end,
         })

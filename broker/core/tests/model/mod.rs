@@ -11,7 +11,7 @@ mod node;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::replica::{Proposal, Role};
+use broker_core::replica::{IsrProposal, Role};
 use ids::{BrokerId, Moment};
 use proptest::prelude::*;
 
@@ -23,7 +23,7 @@ pub const LAG_MAX: Duration = Duration::from_secs(30);
 
 /// One move of the world.
 #[derive(Clone, Copy, Debug)]
-pub enum Move {
+pub enum Action {
     /// Whoever leads by its own belief appends this many records.
     Produce(u8),
     /// A follower sends a request and takes in the answer, of so many records at most.
@@ -33,9 +33,9 @@ pub enum Move {
     /// A broker's lane sees the controller's newest state.
     Deliver(usize),
     /// The controller answers the oldest proposal.
-    Answer,
+    Respond,
     /// The controller takes the oldest proposal, and its answer is lost: the proposal is sent again.
-    LoseAnswer,
+    LoseResponse,
     /// The controller moves the leadership to the n-th in-sync member.
     Elect(usize),
     /// A broker dies: it keeps what it wrote.
@@ -45,24 +45,24 @@ pub enum Move {
     /// A dead broker comes back.
     Restart(usize),
     /// So many seconds pass.
-    Pass(u8),
+    AdvanceTime(u8),
 }
 
 /// Random moves; most of them let replication go on.
-pub fn moves(count: usize) -> impl Strategy<Value = Vec<Move>> {
+pub fn actions(count: usize) -> impl Strategy<Value = Vec<Action>> {
     let node = || 0..3usize;
     let one = prop_oneof![
-        5 => (1..4u8).prop_map(Move::Produce),
-        9 => (node(), 1..4u8).prop_map(|(node, most)| Move::Fetch(node, most)),
-        6 => node().prop_map(Move::Drain),
-        5 => node().prop_map(Move::Deliver),
-        4 => Just(Move::Answer),
-        1 => Just(Move::LoseAnswer),
-        2 => node().prop_map(Move::Elect),
-        1 => node().prop_map(Move::Kill),
-        1 => node().prop_map(Move::Wipe),
-        2 => node().prop_map(Move::Restart),
-        2 => (1..40u8).prop_map(Move::Pass),
+        5 => (1..4u8).prop_map(Action::Produce),
+        9 => (node(), 1..4u8).prop_map(|(node, max)| Action::Fetch(node, max)),
+        6 => node().prop_map(Action::Drain),
+        5 => node().prop_map(Action::Deliver),
+        4 => Just(Action::Respond),
+        1 => Just(Action::LoseResponse),
+        2 => node().prop_map(Action::Elect),
+        1 => node().prop_map(Action::Kill),
+        1 => node().prop_map(Action::Wipe),
+        2 => node().prop_map(Action::Restart),
+        2 => (1..40u8).prop_map(Action::AdvanceTime),
     ];
     prop::collection::vec(one, 1..count)
 }
@@ -72,7 +72,7 @@ pub struct World {
     pub controller: Controller,
     pub nodes: Vec<Node>,
     /// Who proposed, and what.
-    pub proposals: Vec<(BrokerId, Proposal)>,
+    pub proposals: Vec<(BrokerId, IsrProposal)>,
     /// Everything that a watermark ever covered.
     pub committed: Vec<Record>,
     pub now: Moment,
@@ -81,9 +81,9 @@ pub struct World {
 
 impl World {
     /// Three brokers in sync; broker 0 leads.
-    pub fn new(min_in_sync: usize) -> Self {
-        let controller = Controller::new(min_in_sync);
-        let nodes = (0..3).map(|id| Node::starting(BrokerId(id))).collect();
+    pub fn new(min_isr: usize) -> Self {
+        let controller = Controller::new(min_isr);
+        let nodes = (0..3).map(|id| Node::new(BrokerId(id))).collect();
         let mut world = Self {
             controller,
             nodes,
@@ -99,25 +99,27 @@ impl World {
     }
 
     /// Makes one move; the law that broke, if one did.
-    pub fn make(&mut self, one: Move) -> Result<(), String> {
+    pub fn apply(&mut self, one: Action) -> Result<(), String> {
         match one {
-            Move::Produce(count) => self.produce(count),
-            Move::Fetch(node, most) => self.fetch(node, most),
-            Move::Drain(node) => self.drain(node),
-            Move::Deliver(node) => self.deliver(node),
-            Move::Answer => self.answer(),
-            Move::LoseAnswer => self.lose_answer(),
-            Move::Elect(nth) => self.controller.elect(nth),
-            Move::Kill(node) => self.kill(node),
-            Move::Wipe(node) => self.wipe(node),
-            Move::Restart(node) => self.restart(node),
-            Move::Pass(seconds) => self.pass(Duration::from_secs(u64::from(seconds))),
+            Action::Produce(count) => self.produce(count),
+            Action::Fetch(node, max) => self.fetch(node, max),
+            Action::Drain(node) => self.drain(node),
+            Action::Deliver(node) => self.deliver(node),
+            Action::Respond => self.respond(),
+            Action::LoseResponse => self.lose_response(),
+            Action::Elect(nth) => self.controller.elect(nth),
+            Action::Kill(node) => self.kill(node),
+            Action::Wipe(node) => self.wipe(node),
+            Action::Restart(node) => self.restart(node),
+            Action::AdvanceTime(seconds) => self.advance(Duration::from_secs(u64::from(seconds))),
         }
         self.check()
     }
 
     fn produce(&mut self, count: u8) {
-        let leaders: Vec<usize> = (0..self.nodes.len()).filter(|node| self.leads(*node)).collect();
+        let leaders: Vec<usize> = (0..self.nodes.len())
+            .filter(|node| self.is_leader(*node))
+            .collect();
         for node in leaders {
             for _ in 0..count {
                 self.next_value += 1;
@@ -125,23 +127,27 @@ impl World {
                 self.nodes[node].append(value);
             }
             let end = self.nodes[node].log.end();
-            let effects = self.nodes[node].replica.as_mut().unwrap().appended(end, self.now);
-            self.carry_out(node, effects);
+            let effects = self.nodes[node]
+                .replica
+                .as_mut()
+                .unwrap()
+                .on_appended(end, self.now);
+            self.apply_effects(node, effects);
         }
     }
 
-    fn leads(&self, node: usize) -> bool {
+    fn is_leader(&self, node: usize) -> bool {
         self.nodes[node]
             .replica
             .as_ref()
-            .is_some_and(|replica| matches!(replica.role(), Role::Leading(_)))
+            .is_some_and(|replica| matches!(replica.role(), Role::Leader(_)))
     }
 
     fn deliver(&mut self, node: usize) {
         if self.nodes[node].up {
             let assignment = self.controller.assignment(BrokerId(node as i32));
-            let effects = self.nodes[node].assigned(assignment, self.now);
-            self.carry_out(node, effects);
+            let effects = self.nodes[node].apply_assignment(assignment, self.now);
+            self.apply_effects(node, effects);
         }
     }
 
@@ -150,34 +156,34 @@ impl World {
             let Some(replica) = self.nodes[node].replica.as_mut() else {
                 return;
             };
-            if let Ok(effects) = replica.follower_fetched(follower, fetch) {
-                self.carry_out(node, effects);
+            if let Ok(effects) = replica.on_follower_fetch(follower, fetch) {
+                self.apply_effects(node, effects);
             }
         }
     }
 
-    fn answer(&mut self) {
+    fn respond(&mut self) {
         if self.proposals.is_empty() {
             return;
         }
         let (sender, proposal) = self.proposals.remove(0);
-        let answer = self.controller.alter(sender, proposal);
+        let response = self.controller.alter_partition(sender, proposal);
         let node = sender.0 as usize;
         if let Some(replica) = self.nodes[node].replica.as_mut() {
-            let effects = replica.isr_answered(answer, self.now);
-            self.carry_out(node, effects);
+            let effects = replica.on_alter_partition_response(response, self.now);
+            self.apply_effects(node, effects);
         }
     }
 
-    fn lose_answer(&mut self) {
+    fn lose_response(&mut self) {
         if let Some((sender, proposal)) = self.proposals.first().cloned() {
-            let _ = self.controller.alter(sender, proposal);
+            let _ = self.controller.alter_partition(sender, proposal);
         }
     }
 
     fn wipe(&mut self, node: usize) {
-        let in_sync = self.controller.state.isr.contains(&BrokerId(node as i32));
-        if !self.nodes[node].up && !in_sync {
+        let isr = self.controller.state.isr.contains(&BrokerId(node as i32));
+        if !self.nodes[node].up && !isr {
             self.nodes[node].wipe();
         }
     }
@@ -197,39 +203,39 @@ impl World {
         }
     }
 
-    fn pass(&mut self, duration: Duration) {
+    fn advance(&mut self, duration: Duration) {
         self.now = self.now.after(duration);
         for node in 0..self.nodes.len() {
             if let Some(replica) = self.nodes[node].replica.as_mut() {
                 let effects = replica.tick(self.now);
-                self.carry_out(node, effects);
+                self.apply_effects(node, effects);
             }
         }
     }
 
     /// Heals everything and lets replication run until nothing moves any more.
-    pub fn settle(&mut self) -> Result<(), String> {
+    pub fn heal_and_converge(&mut self) -> Result<(), String> {
         for node in 0..3 {
             self.restart(node);
         }
         for _ in 0..400 {
             self.now = self.now.after(Duration::from_millis(1500));
             for node in 0..3 {
-                self.make(Move::Deliver(node))?;
+                self.apply(Action::Deliver(node))?;
             }
             for node in 0..3 {
-                self.make(Move::Fetch(node, 3))?;
+                self.apply(Action::Fetch(node, 3))?;
             }
             for node in 0..3 {
-                self.make(Move::Drain(node))?;
+                self.apply(Action::Drain(node))?;
             }
-            self.make(Move::Answer)?;
-            self.make(Move::Pass(0))?;
+            self.apply(Action::Respond)?;
+            self.apply(Action::AdvanceTime(0))?;
         }
-        self.converged()
+        self.check_converged()
     }
 
-    fn converged(&self) -> Result<(), String> {
+    fn check_converged(&self) -> Result<(), String> {
         let logs: BTreeMap<usize, &Vec<Record>> = self
             .nodes
             .iter()
@@ -258,7 +264,7 @@ impl World {
     /// The laws, looked at from outside.
     fn check(&mut self) -> Result<(), String> {
         for node in 0..self.nodes.len() {
-            self.note_committed(node)?;
+            self.record_committed(node)?;
         }
         // Whoever may be elected holds everything that was ever shown.
         for member in &self.controller.state.isr {
@@ -273,29 +279,29 @@ impl World {
         Ok(())
     }
 
-    fn note_committed(&mut self, node: usize) -> Result<(), String> {
+    fn record_committed(&mut self, node: usize) -> Result<(), String> {
         let Some(replica) = &self.nodes[node].replica else {
             return Ok(());
         };
-        let Role::Leading(leading) = replica.role() else {
+        let Role::Leader(leader_state) = replica.role() else {
             return Ok(());
         };
-        let watermark = leading.log().watermark.0.0 as usize;
-        let shown = &self.nodes[node].log.records[..watermark];
-        let common = shown.len().min(self.committed.len());
-        if shown[..common] != self.committed[..common] {
+        let high_watermark = leader_state.log().high_watermark.0.0 as usize;
+        let visible = &self.nodes[node].log.records[..high_watermark];
+        let common = visible.len().min(self.committed.len());
+        if visible[..common] != self.committed[..common] {
             return Err(format!(
-                "what was shown once never changes: {shown:?}, before {:?}",
+                "what was shown once never changes: {visible:?}, before {:?}",
                 self.committed
             ));
         }
-        if self.committed.len() < shown.len() {
-            if self.controller.state.isr.len() < self.controller.min_in_sync
-                && leading.in_sync().members().len() < self.controller.min_in_sync
+        if self.committed.len() < visible.len() {
+            if self.controller.state.isr.len() < self.controller.min_isr
+                && leader_state.isr().members().len() < self.controller.min_isr
             {
                 return Err("no watermark moves below min.insync.replicas".to_owned());
             }
-            self.committed = shown.to_vec();
+            self.committed = visible.to_vec();
         }
         Ok(())
     }

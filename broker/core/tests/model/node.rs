@@ -3,10 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::fetch::{Claim, FetchRefusal, Reader, admit, check_range, divergence};
-use broker_core::fetcher::{self, Answer, Failure, Fetch, Fetcher, LocalLog, Next, Outcome};
-use broker_core::offsets::{HighWatermark, LogFacts};
-use broker_core::replica::{Assignment, Effect, FollowerFetch, Replica, Role};
+use broker_core::fetch::{
+    ExpectedPartition, FetchClient, FetchRefusal, check_offset_range, diverging_epoch, validate_fetch,
+};
+use broker_core::fetcher::{
+    self, FetchAction, LocalLog, LogWriteOutcome, PartitionError, PartitionFetch, PartitionResponse,
+    ReplicaFetcher,
+};
+use broker_core::offsets::{HighWatermark, LogOffsets};
+use broker_core::replica::{Effect, FollowerFetch, Replica, ReplicaAssignment, Role};
 use ids::{BrokerId, LeaderEpoch, Moment, Offset};
 
 use super::controller::PARTITION;
@@ -20,32 +25,32 @@ pub struct Node {
     pub up: bool,
     pub log: Log,
     /// The watermark as the last checkpoint has it: what a restart finds.
-    saved: HighWatermark,
+    checkpointed: HighWatermark,
     pub replica: Option<Replica>,
-    pub fetcher: Option<Fetcher>,
+    pub fetcher: Option<ReplicaFetcher>,
     /// Read, but not yet seen by the lane.
     pub unseen_fetches: Vec<(BrokerId, FollowerFetch)>,
 }
 
 impl Node {
-    pub fn starting(id: BrokerId) -> Self {
+    pub fn new(id: BrokerId) -> Self {
         Self {
             id,
             up: true,
             log: Log::default(),
-            saved: HighWatermark(Offset(0)),
+            checkpointed: HighWatermark(Offset(0)),
             replica: None,
             fetcher: None,
             unseen_fetches: Vec::new(),
         }
     }
 
-    pub fn assigned(&mut self, assignment: Assignment, now: Moment) -> Vec<Effect> {
+    pub fn apply_assignment(&mut self, assignment: ReplicaAssignment, now: Moment) -> Vec<Effect> {
         match &mut self.replica {
-            Some(replica) => replica.assigned(assignment, now),
+            Some(replica) => replica.apply_assignment(assignment, now),
             None => {
-                let log = LogFacts::recovered(self.log.start(), self.log.end(), self.saved);
-                let (replica, effects) = Replica::opened(assignment, log, LAG_MAX, now);
+                let log = LogOffsets::recovered(self.log.start(), self.log.end(), self.checkpointed);
+                let (replica, effects) = Replica::open(assignment, log, LAG_MAX, now);
                 self.replica = Some(replica);
                 effects
             }
@@ -68,10 +73,10 @@ impl Node {
     /// An empty disk.
     pub fn wipe(&mut self) {
         self.log = Log::default();
-        self.saved = HighWatermark(Offset(0));
+        self.checkpointed = HighWatermark(Offset(0));
     }
 
-    pub fn local(&self) -> LocalLog {
+    pub fn local_log(&self) -> LocalLog {
         LocalLog {
             start: self.log.start(),
             end: self.log.end(),
@@ -83,8 +88,8 @@ impl Node {
     fn read(
         &mut self,
         follower: BrokerId,
-        fetch: Fetch,
-        most: u8,
+        fetch: PartitionFetch,
+        max: u8,
         now: Moment,
     ) -> Result<(Vec<Record>, Read), FetchRefusal> {
         let replica = self.replica.as_ref().unwrap();
@@ -94,26 +99,32 @@ impl Node {
             .registrations
             .get(&follower)
             .map(|registered| registered.epoch);
-        let claim = Claim {
+        let expected = ExpectedPartition {
             leader_epoch: Some(fetch.leader_epoch),
             topic: None,
         };
-        admit(
+        validate_fetch(
             &view,
             assignment,
-            Reader::Follower {
+            FetchClient::Follower {
                 id: follower,
                 epoch: broker_epoch,
             },
-            claim,
+            expected,
         )?;
         let (start, end) = (self.log.start(), self.log.end());
         if let Some(last) = fetch.last_fetched_epoch
-            && let Some(theirs) = divergence(last, fetch.offset, self.log.end_of(last), start, end)?
+            && let Some(leader_end) = diverging_epoch(
+                last,
+                fetch.offset,
+                self.log.end_offset_for_epoch(last),
+                start,
+                end,
+            )?
         {
-            return Ok((Vec::new(), Read::Diverging(theirs)));
+            return Ok((Vec::new(), Read::Diverging(leader_end)));
         }
-        check_range(fetch.offset, start, end)?;
+        check_offset_range(fetch.offset, start, end)?;
         self.unseen_fetches.push((
             follower,
             FollowerFetch {
@@ -128,23 +139,23 @@ impl Node {
         let from = fetch.offset.0 as usize;
         let records = self.log.records[from..]
             .iter()
-            .take(usize::from(most))
+            .take(usize::from(max))
             .copied()
             .collect();
-        let Role::Leading(leading) = replica.role() else {
+        let Role::Leader(leader_state) = replica.role() else {
             unreachable!("only leaders are admitted")
         };
-        Ok((records, Read::Records(leading.log())))
+        Ok((records, Read::Records(leader_state.log())))
     }
 }
 
 enum Read {
-    Records(LogFacts),
-    Diverging(broker_core::offsets::EpochEnd),
+    Records(LogOffsets),
+    Diverging(broker_core::offsets::EpochEndOffset),
 }
 
 impl World {
-    pub fn carry_out(&mut self, node: usize, effects: Vec<Effect>) {
+    pub fn apply_effects(&mut self, node: usize, effects: Vec<Effect>) {
         for effect in effects {
             let this = &mut self.nodes[node];
             match effect {
@@ -155,10 +166,10 @@ impl World {
                 Effect::StopFetching => this.fetcher = None,
                 Effect::ProposeIsr(proposal) => self.proposals.push((BrokerId(node as i32), proposal)),
                 // Every other move is saved, so that restarts find old checkpoints as well.
-                Effect::WatermarkMoved { to } if to.0.0 % 2 == 0 => this.saved = to,
-                Effect::WatermarkMoved { .. }
+                Effect::HighWatermarkMoved { to } if to.0.0 % 2 == 0 => this.checkpointed = to,
+                Effect::HighWatermarkMoved { .. }
                 | Effect::LogStartMoved { .. }
-                | Effect::InSyncChanged { .. }
+                | Effect::IsrChanged { .. }
                 | Effect::Completed { .. }
                 | Effect::RoleChanged => {}
             }
@@ -166,26 +177,31 @@ impl World {
     }
 
     fn follow(&mut self, node: usize, leader: BrokerId, leader_epoch: LeaderEpoch) {
-        let mut fetcher = Fetcher::of(leader, BACKOFF_MAX);
-        let Role::Following(following) = self.nodes[node].replica.as_ref().unwrap().role() else {
+        let mut fetcher = ReplicaFetcher::new(leader, BACKOFF_MAX);
+        let Role::Follower(follower_state) = self.nodes[node].replica.as_ref().unwrap().role() else {
             panic!("only followers fetch")
         };
-        let watermark = following.log().watermark;
-        let effects = fetcher.follow(PARTITION, leader_epoch, self.nodes[node].local(), watermark);
+        let high_watermark = follower_state.log().high_watermark;
+        let effects = fetcher.add_partition(
+            PARTITION,
+            leader_epoch,
+            self.nodes[node].local_log(),
+            high_watermark,
+        );
         self.nodes[node].fetcher = Some(fetcher);
         for effect in effects {
-            self.carry_out_fetched(node, effect, &[]);
+            self.apply_fetcher_effect(node, effect, &[]);
         }
     }
 
     /// One request of a follower, answered at once.
-    pub fn fetch(&mut self, node: usize, most: u8) {
+    pub fn fetch(&mut self, node: usize, max: u8) {
         let now = self.now;
         let id = self.nodes[node].id;
         let Some(fetcher) = self.nodes[node].fetcher.as_mut() else {
             return;
         };
-        let Next::Send(plan) = fetcher.next(now) else {
+        let FetchAction::Send(plan) = fetcher.next_action(now) else {
             return;
         };
         let leader = fetcher.leader().0 as usize;
@@ -197,40 +213,43 @@ impl World {
                 .unreachable(plan.request, now);
             return;
         }
-        let read = self.nodes[leader].read(id, plan.fetches[0].1, most, now);
-        let (records, answer) = match read {
+        let read = self.nodes[leader].read(id, plan.fetches[0].1, max, now);
+        let (records, response) = match read {
             Ok((records, Read::Records(log))) => (
                 records,
-                Answer::Records {
-                    watermark: log.watermark,
+                PartitionResponse::Records {
+                    high_watermark: log.high_watermark,
                     log_start: log.start,
                 },
             ),
-            Ok((records, Read::Diverging(theirs))) => (
+            Ok((records, Read::Diverging(leader_end))) => (
                 records,
-                Answer::Diverging {
-                    theirs,
-                    ours: self.nodes[node].log.end_of(theirs.epoch),
+                PartitionResponse::Diverging {
+                    leader_end,
+                    local_end: self.nodes[node].log.end_offset_for_epoch(leader_end.epoch),
                 },
             ),
-            Err(FetchRefusal::OffsetOutOfRange { .. }) => (Vec::new(), Answer::Failed(Failure::OutOfRange)),
-            Err(FetchRefusal::FencedLeaderEpoch { .. }) => {
-                (Vec::new(), Answer::Failed(Failure::FencedLeaderEpoch))
+            Err(FetchRefusal::OffsetOutOfRange { .. }) => {
+                (Vec::new(), PartitionResponse::Error(PartitionError::OutOfRange))
             }
-            Err(_) => (Vec::new(), Answer::Failed(Failure::Passing)),
+            Err(FetchRefusal::FencedLeaderEpoch { .. }) => (
+                Vec::new(),
+                PartitionResponse::Error(PartitionError::FencedLeaderEpoch),
+            ),
+            Err(_) => (Vec::new(), PartitionResponse::Error(PartitionError::Retriable)),
         };
-        let answers = BTreeMap::from([(PARTITION, answer)]);
+        let responses = BTreeMap::from([(PARTITION, response)]);
         let effects = self.nodes[node]
             .fetcher
             .as_mut()
             .unwrap()
-            .answered(plan.request, &answers, now);
+            .on_response(plan.request, &responses, now);
         for effect in effects {
-            self.carry_out_fetched(node, effect, &records);
+            self.apply_fetcher_effect(node, effect, &records);
         }
     }
 
-    fn carry_out_fetched(&mut self, node: usize, effect: fetcher::Effect, records: &[Record]) {
+    fn apply_fetcher_effect(&mut self, node: usize, effect: fetcher::Effect, records: &[Record]) {
         let now = self.now;
         let this = &mut self.nodes[node];
         let (replica, fetcher) = (this.replica.as_mut().unwrap(), this.fetcher.as_mut().unwrap());
@@ -238,61 +257,63 @@ impl World {
             fetcher::Effect::Append {
                 leader_epoch,
                 at,
-                watermark,
+                high_watermark,
                 log_start,
                 ..
             } => {
-                replica.follows(leader_epoch).unwrap();
+                replica.check_follower_epoch(leader_epoch).unwrap();
                 if at != this.log.end() {
                     let log = LocalLog {
                         start: this.log.start(),
                         end: this.log.end(),
                         last_epoch: this.log.last_epoch(),
                     };
-                    fetcher.appended(PARTITION, leader_epoch, Outcome::LogMoved(log), now);
+                    fetcher.on_appended(PARTITION, leader_epoch, LogWriteOutcome::OffsetMismatch(log), now);
                     return;
                 }
                 records.iter().for_each(|record| this.log.append(*record));
-                let mut effects = replica.appended(this.log.end(), now);
-                effects.extend(replica.leader_said(watermark, log_start));
-                let done = Outcome::Done(this.local());
+                let mut effects = replica.on_appended(this.log.end(), now);
+                effects.extend(replica.apply_leader_offsets(high_watermark, log_start));
+                let done = LogWriteOutcome::Done(this.local_log());
                 let fetcher = this.fetcher.as_mut().unwrap();
-                fetcher.appended(PARTITION, leader_epoch, done, now);
-                self.carry_out(node, effects);
+                fetcher.on_appended(PARTITION, leader_epoch, done, now);
+                self.apply_effects(node, effects);
             }
             fetcher::Effect::TruncateTo { leader_epoch, to, .. } => {
-                replica.follows(leader_epoch).unwrap();
+                replica.check_follower_epoch(leader_epoch).unwrap();
                 this.log.truncate(to);
-                replica.truncated(to);
-                let done = Outcome::Done(this.local());
+                replica.on_truncated(to);
+                let done = LogWriteOutcome::Done(this.local_log());
                 let fetcher = this.fetcher.as_mut().unwrap();
-                fetcher.truncated(PARTITION, leader_epoch, done, now);
+                fetcher.on_truncated(PARTITION, leader_epoch, done, now);
             }
-            fetcher::Effect::AskLeaderEnd { leader_epoch, .. } => self.locate(node, leader_epoch),
-            fetcher::Effect::AskLeaderStart { .. } | fetcher::Effect::RestartAt { .. } => {
+            fetcher::Effect::FetchLatestOffset { leader_epoch, .. } => {
+                self.resolve_leader_offsets(node, leader_epoch)
+            }
+            fetcher::Effect::FetchEarliestOffset { .. } | fetcher::Effect::TruncateFullyAndStartAt { .. } => {
                 unreachable!("no log here starts above zero")
             }
         }
     }
 
     /// Tells a follower where its leader's log ends, if that still leads.
-    fn locate(&mut self, node: usize, leader_epoch: LeaderEpoch) {
+    fn resolve_leader_offsets(&mut self, node: usize, leader_epoch: LeaderEpoch) {
         let now = self.now;
         let leader = self.nodes[node].fetcher.as_ref().unwrap().leader().0 as usize;
-        let leads = self.nodes[leader]
+        let is_leader = self.nodes[leader]
             .replica
             .as_ref()
-            .is_some_and(|replica| matches!(replica.role(), Role::Leading(_)));
-        let end = if leads {
+            .is_some_and(|replica| matches!(replica.role(), Role::Leader(_)));
+        let end = if is_leader {
             Ok(self.nodes[leader].log.end())
         } else {
-            Err(Failure::Passing)
+            Err(PartitionError::Retriable)
         };
         let fetcher = self.nodes[node].fetcher.as_mut().unwrap();
-        for effect in fetcher.leader_end(PARTITION, leader_epoch, end, now) {
-            if matches!(effect, fetcher::Effect::AskLeaderStart { .. }) {
+        for effect in fetcher.on_latest_offset(PARTITION, leader_epoch, end, now) {
+            if matches!(effect, fetcher::Effect::FetchEarliestOffset { .. }) {
                 let start = Ok(self.nodes[leader].log.start());
-                let more = self.nodes[node].fetcher.as_mut().unwrap().leader_start(
+                let more = self.nodes[node].fetcher.as_mut().unwrap().on_earliest_offset(
                     PARTITION,
                     leader_epoch,
                     start,
@@ -300,7 +321,7 @@ impl World {
                 );
                 assert!(more.is_empty(), "no log here starts above zero");
             } else {
-                self.carry_out_fetched(node, effect, &[]);
+                self.apply_fetcher_effect(node, effect, &[]);
             }
         }
     }

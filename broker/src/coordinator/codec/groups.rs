@@ -45,7 +45,7 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
             };
             let value = value.as_ref().map(|value| {
                 let version = value
-                    .expires_ms
+                    .expire_timestamp_ms
                     .map_or(OFFSET_VERSION, |_| OFFSET_VERSION_WITH_END);
                 internal::encode_value(&offset_to_wire(value), version)
             });
@@ -91,8 +91,8 @@ fn offset_to_wire(value: &OffsetValue) -> OffsetCommitValue {
         offset: value.offset,
         leader_epoch: value.leader_epoch.unwrap_or(-1),
         metadata: value.metadata.clone(),
-        commit_timestamp: value.committed_ms,
-        expire_timestamp: value.expires_ms.unwrap_or(NONE),
+        commit_timestamp: value.commit_timestamp_ms,
+        expire_timestamp: value.expire_timestamp_ms.unwrap_or(NONE),
         topic_id: value.topic.map_or(ids::Uuid::ZERO, |topic| topic.0),
     }
 }
@@ -102,8 +102,8 @@ fn offset_from_wire(value: OffsetCommitValue) -> OffsetValue {
         offset: value.offset,
         leader_epoch: Some(value.leader_epoch).filter(|epoch| 0 <= *epoch),
         metadata: value.metadata,
-        committed_ms: value.commit_timestamp,
-        expires_ms: Some(value.expire_timestamp).filter(|time| *time != NONE),
+        commit_timestamp_ms: value.commit_timestamp,
+        expire_timestamp_ms: Some(value.expire_timestamp).filter(|time| *time != NONE),
         topic: Some(value.topic_id).filter(|id| !id.is_zero()).map(ids::TopicId),
     }
 }
@@ -127,7 +127,7 @@ fn group_to_wire(value: &GroupValue) -> GroupMetadataValue {
         generation: value.generation.0,
         protocol: value.protocol.clone(),
         leader: value.leader.as_ref().map(|leader| leader.as_str().to_owned()),
-        current_state_timestamp: value.since_ms.unwrap_or(NONE),
+        current_state_timestamp: value.state_timestamp_ms.unwrap_or(NONE),
         members: value.members.iter().map(member).collect(),
     }
 }
@@ -152,7 +152,7 @@ fn group_from_wire(value: GroupMetadataValue) -> GroupValue {
         generation: Generation(value.generation),
         protocol: value.protocol,
         leader: value.leader.map(Into::into),
-        since_ms: Some(value.current_state_timestamp).filter(|time| *time != NONE),
+        state_timestamp_ms: Some(value.current_state_timestamp).filter(|time| *time != NONE),
         members: value.members.into_iter().map(member).collect(),
     }
 }
@@ -173,8 +173,8 @@ mod tests {
             offset: 7,
             leader_epoch: Some(3),
             metadata: "grüße".into(),
-            committed_ms: 1000,
-            expires_ms: None,
+            commit_timestamp_ms: 1000,
+            expire_timestamp_ms: None,
             topic: Some(TopicId(Uuid(9))),
         };
         let of = |value| Record::Offset {
@@ -189,7 +189,7 @@ mod tests {
         both_ways(of(Some(OffsetValue {
             leader_epoch: None,
             topic: None,
-            expires_ms: Some(9000),
+            expire_timestamp_ms: Some(9000),
             ..offset
         })));
         let member = MemberValue {
@@ -209,7 +209,7 @@ mod tests {
                 generation: Generation(4),
                 protocol: Some("range".into()),
                 leader: Some("m".into()),
-                since_ms: Some(5),
+                state_timestamp_ms: Some(5),
                 members: vec![member],
             }),
         });

@@ -5,7 +5,7 @@
 mod groups;
 mod transactions;
 
-use broker_core::coordinator::{Kind, Record};
+use broker_core::coordinator::{CoordinatorType, Record};
 use bytes::Bytes;
 use wire::EncodeError;
 
@@ -35,10 +35,10 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
 ///
 /// # Errors
 /// [`NoRecord`].
-pub fn decode(kind: Kind, key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, NoRecord> {
+pub fn decode(kind: CoordinatorType, key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, NoRecord> {
     Ok(match kind {
-        Kind::Groups => groups::decode(key, value)?.map(Record::Group),
-        Kind::Transactions => match transactions::decode(key, value)? {
+        CoordinatorType::Groups => groups::decode(key, value)?.map(Record::Group),
+        CoordinatorType::Transactions => match transactions::decode(key, value)? {
             Some(record) => Some(Record::Transaction(record.map_err(NoRecord::State)?)),
             None => None,
         },

@@ -1,6 +1,8 @@
 //! The records of `__transaction_state`.
 
-use broker_core::transaction::{Producer, Record, State, Transaction, Version};
+use broker_core::transaction::{
+    ProducerIdAndEpoch, Record, TransactionMetadata, TransactionVersion, TxnState,
+};
 use bytes::Bytes;
 use ids::ProducerId;
 use wire::internal::transaction_log::PartitionsSchema;
@@ -20,10 +22,11 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     };
     let value = record.value.as_ref().map(|value| {
         // At level 0 too a client may speak version 2, and what it was told must not be lost for want of a field (T-32).
-        let has_tags = value.version != Version::Zero || value.previous_id.or(value.next_id).is_some();
+        let has_tags = value.version != TransactionVersion::Zero
+            || value.previous_producer_id.or(value.next_producer_id).is_some();
         internal::encode_value(
             &to_wire(value),
-            i16::from(has_tags || record.level != Version::Zero),
+            i16::from(has_tags || record.txn_version != TransactionVersion::Zero),
         )
     });
     Ok((internal::encode_key(&key)?, value.transpose()?))
@@ -42,11 +45,11 @@ pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Result<Record,
     Ok(Some(value.map(from_wire).transpose().map(|value| Record {
         id: key.transactional_id.into(),
         value,
-        level: Version::Zero,
+        txn_version: TransactionVersion::Zero,
     })))
 }
 
-fn to_wire(value: &Transaction) -> TransactionLogValue {
+fn to_wire(value: &TransactionMetadata) -> TransactionLogValue {
     let topic = |(topic, partition_ids)| PartitionsSchema { topic, partition_ids };
     let partitions = || {
         convert::by_topic(&value.partitions)
@@ -54,16 +57,16 @@ fn to_wire(value: &Transaction) -> TransactionLogValue {
             .map(topic)
             .collect()
     };
-    let status = (0..).zip(State::ALL).find(|(_, state)| *state == value.state);
+    let status = (0..).zip(TxnState::ALL).find(|(_, state)| *state == value.state);
     TransactionLogValue {
         producer_id: value.producer.id.0,
         // As in Kafka, one that had no other is its own.
-        previous_producer_id: value.previous_id.unwrap_or(value.producer.id).0,
-        next_producer_id: value.next_id.map_or(NONE, |id| id.0),
+        previous_producer_id: value.previous_producer_id.unwrap_or(value.producer.id).0,
+        next_producer_id: value.next_producer_id.map_or(NONE, |id| id.0),
         producer_epoch: value.producer.epoch,
         transaction_timeout_ms: value.timeout_ms,
         transaction_status: status.map_or(0, |(number, _)| number),
-        transaction_partitions: (value.state != State::Empty).then(partitions),
+        transaction_partitions: (value.state != TxnState::Empty).then(partitions),
         transaction_last_update_timestamp_ms: value.updated_ms,
         transaction_start_timestamp_ms: value.started_ms.unwrap_or(NONE),
         client_transaction_version: value.version.level().into(),
@@ -71,22 +74,22 @@ fn to_wire(value: &Transaction) -> TransactionLogValue {
     }
 }
 
-fn from_wire(value: TransactionLogValue) -> Result<Transaction, i8> {
+fn from_wire(value: TransactionLogValue) -> Result<TransactionMetadata, i8> {
     let status = value.transaction_status;
     let state = usize::try_from(status)
         .ok()
-        .and_then(|place| State::ALL.get(place));
+        .and_then(|place| TxnState::ALL.get(place));
     let given = |number: i64| Some(number).filter(|number| *number != NONE);
     let topics = value.transaction_partitions.iter().flatten();
-    Ok(Transaction {
-        producer: Producer {
+    Ok(TransactionMetadata {
+        producer: ProducerIdAndEpoch {
             id: ProducerId(value.producer_id),
             epoch: value.producer_epoch,
         },
-        previous_id: given(value.previous_producer_id)
+        previous_producer_id: given(value.previous_producer_id)
             .filter(|id| *id != value.producer_id)
             .map(ProducerId),
-        next_id: given(value.next_producer_id).map(ProducerId),
+        next_producer_id: given(value.next_producer_id).map(ProducerId),
         last_epoch: None,
         timeout_ms: value.transaction_timeout_ms,
         state: *state.ok_or(status)?,
@@ -95,7 +98,7 @@ fn from_wire(value: TransactionLogValue) -> Result<Transaction, i8> {
             .collect(),
         started_ms: given(value.transaction_start_timestamp_ms),
         updated_ms: value.transaction_last_update_timestamp_ms,
-        version: Version::of(value.client_transaction_version),
+        version: TransactionVersion::from_level(value.client_transaction_version),
     })
 }
 
@@ -103,27 +106,27 @@ fn from_wire(value: TransactionLogValue) -> Result<Transaction, i8> {
 mod tests {
     use super::*;
 
-    fn record(change: impl FnOnce(&mut Transaction)) -> Record {
-        let mut value = Transaction {
-            producer: Producer {
+    fn record(change: impl FnOnce(&mut TransactionMetadata)) -> Record {
+        let mut value = TransactionMetadata {
+            producer: ProducerIdAndEpoch {
                 id: ProducerId(7),
                 epoch: 3,
             },
-            previous_id: None,
-            next_id: None,
+            previous_producer_id: None,
+            next_producer_id: None,
             last_epoch: None,
             timeout_ms: 60_000,
-            state: State::Ongoing,
+            state: TxnState::Ongoing,
             partitions: [("a".into(), 0), ("a".into(), 2), ("b".into(), 1)].into(),
             started_ms: Some(5),
             updated_ms: 6,
-            version: Version::Zero,
+            version: TransactionVersion::Zero,
         };
         change(&mut value);
         Record {
             id: "x".into(),
             value: Some(value),
-            level: Version::Zero,
+            txn_version: TransactionVersion::Zero,
         }
     }
 
@@ -137,19 +140,25 @@ mod tests {
 
     #[test]
     fn a_record_comes_back_whole_in_the_oldest_version_that_the_level_and_its_fields_allow() {
-        for state in &State::ALL[1..] {
+        for state in &TxnState::ALL[1..] {
             assert_eq!(both_ways(&record(|value| value.state = *state)), 0);
         }
-        assert_eq!(both_ways(&record(|value| value.next_id = Some(ProducerId(8)))), 1);
         assert_eq!(
-            both_ways(&record(|value| value.previous_id = Some(ProducerId(0)))),
+            both_ways(&record(|value| value.next_producer_id = Some(ProducerId(8)))),
             1
         );
-        assert_eq!(both_ways(&record(|value| value.version = Version::Two)), 1);
-        let level = Version::One;
+        assert_eq!(
+            both_ways(&record(|value| value.previous_producer_id = Some(ProducerId(0)))),
+            1
+        );
+        assert_eq!(
+            both_ways(&record(|value| value.version = TransactionVersion::Two)),
+            1
+        );
+        let level = TransactionVersion::One;
         assert_eq!(
             both_ways(&Record {
-                level,
+                txn_version: level,
                 ..record(|_| {})
             }),
             1

@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
-use broker_core::group::{self, Effect, Fetch, GroupValue, OffsetValue, Record, Reply, Request, Stability};
-use broker_core::shard::{ReplyId, Stamp};
+use broker_core::group::{
+    self, Effect, GroupValue, OffsetFetch, OffsetStability, OffsetValue, Record, Reply, Request,
+};
+use broker_core::shard::{Now, ReplyId};
 use broker_core::transaction;
 use host::{Disk as _, SeededEntropy, SimDisk, WallMs};
 use partition_log::{Log, LogConfig, LogHost, OpenOptions};
@@ -19,7 +21,7 @@ const SETTINGS: Settings = Settings {
         abort_interval: Duration::MAX,
         id_expiration_ms: 1,
         expiry_interval: Duration::MAX,
-        hold_max: Duration::ZERO,
+        defer_timeout: Duration::ZERO,
     },
 };
 
@@ -107,12 +109,12 @@ fn committed(shard: &mut Shard) -> Vec<(i32, i64)> {
     let Shard::Groups(shard) = shard else {
         panic!("no groups")
     };
-    let all = Request::Fetch(Fetch {
+    let all = Request::Fetch(OffsetFetch {
         group: "g".into(),
         topics: None,
-        stability: Stability::Any,
+        stability: OffsetStability::Any,
     });
-    match &shard.step(group::Event::Asked(ReplyId(0), all), Stamp::default())[..] {
+    match &shard.step(group::Event::Request(ReplyId(0), all), Now::default())[..] {
         [
             Effect::Reply {
                 reply: Reply::Fetch(topics),
@@ -158,7 +160,7 @@ fn a_compacted_log_is_read_to_its_end_in_pieces_of_any_size() {
 
     for read_bytes in [1, 100, 200, u32::MAX] {
         let plan = Plan {
-            kind: Kind::Groups,
+            kind: CoordinatorType::Groups,
             settings: SETTINGS,
             read_bytes,
         };
@@ -183,10 +185,10 @@ fn a_batch_that_the_disk_has_damaged_is_not_read() {
     builder.append(0, Some(&key), value.as_deref(), &[]);
     let bytes = builder.build();
 
-    let mut groups = Shard::new(Kind::Groups, SETTINGS);
+    let mut groups = Shard::new(CoordinatorType::Groups, SETTINGS);
     replay(
         &mut groups,
-        Kind::Groups,
+        CoordinatorType::Groups,
         &Batch::parse(&bytes).unwrap(),
         Offset(0),
     )
@@ -199,8 +201,8 @@ fn a_batch_that_the_disk_has_damaged_is_not_read() {
     let batch = Batch::parse(&Bytes::from(damaged)).unwrap();
     assert!(matches!(
         replay(
-            &mut Shard::new(Kind::Groups, SETTINGS),
-            Kind::Groups,
+            &mut Shard::new(CoordinatorType::Groups, SETTINGS),
+            CoordinatorType::Groups,
             &batch,
             Offset(0)
         ),

@@ -2,7 +2,7 @@
 //!
 //! Must not: read what members say of themselves.
 
-use broker_core::group::{Described, DescribedMember, Reply, Request};
+use broker_core::group::{DescribedMember, GroupDescription, Reply, Request};
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::describe_groups::{
@@ -57,7 +57,7 @@ async fn one(call: &Call, request: &DescribeGroupsRequest, group: &str) -> Descr
     }
 }
 
-fn shown(group: &str, found: Described) -> DescribedGroup {
+fn shown(group: &str, found: GroupDescription) -> DescribedGroup {
     let member = |member: DescribedMember| DescribedGroupMember {
         member_id: member.member.as_str().to_owned(),
         group_instance_id: member.instance.map(|instance| instance.as_str().to_owned()),

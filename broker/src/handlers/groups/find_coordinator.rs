@@ -3,7 +3,7 @@
 //!
 //! Must not: name a node that would not answer.
 
-use broker_core::coordinator::{self, Kind};
+use broker_core::coordinator::{self, CoordinatorType};
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
@@ -56,8 +56,8 @@ fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
         TRANSACTION if !call.may(Operation::Describe, ResourceType::TransactionalId, key) => {
             refused(call, key, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
         }
-        GROUP => of(call, Kind::Groups, key),
-        TRANSACTION => of(call, Kind::Transactions, key),
+        GROUP => of(call, CoordinatorType::Groups, key),
+        TRANSACTION => of(call, CoordinatorType::Transactions, key),
         SHARE if call.version.0 < 6 => invalid(key, ""),
         SHARE if !call.may_on_cluster(Operation::ClusterAction) => {
             failed(key, ErrorCode::CLUSTER_AUTHORIZATION_FAILED, NOT_ALLOWED)
@@ -69,8 +69,8 @@ fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
 }
 
 /// The leader of the key's partition; the topic is made when it is first needed (G-1).
-fn of(call: &Call, kind: Kind, key: &str) -> Coordinator {
-    let Some((_, partition)) = coordinator::place_of(&call.image, kind, key) else {
+fn of(call: &Call, kind: CoordinatorType, key: &str) -> Coordinator {
+    let Some((_, partition)) = coordinator::coordinator_partition(&call.image, kind, key) else {
         auto_create::ask_for_internal(call, kind);
         return unavailable(call, key, "the topic of these coordinators is being created");
     };

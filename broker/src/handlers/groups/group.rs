@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::coordinator::{self, Kind};
-use broker_core::group::{Client, Refusal, Reply, Request};
+use broker_core::coordinator::{self, CoordinatorType};
+use broker_core::group::{ClientInfo, Refusal, Reply, Request};
 use bytes::Bytes;
 use ids::Uuid;
 use metadata::access::{Operation, ResourceType};
@@ -25,7 +25,8 @@ pub fn may(call: &Call, operation: Operation, group: &str) -> bool {
 /// # Errors
 /// The code for a coordinator that is elsewhere, or does not serve yet.
 pub async fn ask(call: &Call, group: &str, request: Request) -> Result<Reply, ErrorCode> {
-    let place = coordinator::coordinated_by(&call.image, call.node.id, Kind::Groups, group);
+    let place =
+        coordinator::local_coordinator_partition(&call.image, call.node.id, CoordinatorType::Groups, group);
     match call
         .node
         .coordinators
@@ -49,8 +50,8 @@ pub fn mismatch() -> ErrorCode {
 }
 
 /// Who asks, as a group remembers it; Kafka writes addresses with a slash in front.
-pub fn client(call: &Call) -> Client {
-    Client {
+pub fn client(call: &Call) -> ClientInfo {
+    ClientInfo {
         id: call.client_id.as_deref().unwrap_or_default().to_owned(),
         host: net::format_like_java(call.client_host),
     }

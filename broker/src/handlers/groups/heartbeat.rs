@@ -2,7 +2,7 @@
 //!
 //! Must not: decide who is alive.
 
-use broker_core::group::{Generation, Heartbeat, Reply, Request};
+use broker_core::group::{Generation, GroupHeartbeat, Reply, Request};
 use metadata::access::Operation;
 use wire::ErrorCode;
 use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
@@ -16,7 +16,7 @@ pub async fn answer(call: Call, request: HeartbeatRequest) -> HeartbeatResponse 
         return refused(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     let group = request.group_id.clone();
-    let heartbeat = Heartbeat {
+    let heartbeat = GroupHeartbeat {
         group: request.group_id.into(),
         member: request.member_id.into(),
         instance: request.group_instance_id.map(Into::into),

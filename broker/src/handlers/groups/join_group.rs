@@ -2,7 +2,9 @@
 //!
 //! Must not: know the members of a group.
 
-use broker_core::group::{Join, JoinAbilities, Joined, MemberId, NotJoined, Protocol, Reply, Request};
+use broker_core::group::{
+    JoinCapabilities, JoinGroup, JoinGroupError, JoinGroupResult, MemberId, Protocol, Reply, Request,
+};
 use ids::Uuid;
 use metadata::access::Operation;
 use wire::ErrorCode;
@@ -30,17 +32,19 @@ pub async fn answer(call: Call, request: JoinGroupRequest) -> JoinGroupResponse 
     // A coordinator that is not asked hands no id back.
     match group::ask(&call, &group, Request::Join(join(&call, request))).await {
         Ok(Reply::Join(Ok(joined))) => accepted(joined),
-        Ok(Reply::Join(Err(NotJoined { why, member }))) => refused(&call, errors::of_group(why), &member),
+        Ok(Reply::Join(Err(JoinGroupError { reason: why, member }))) => {
+            refused(&call, errors::of_group(why), &member)
+        }
         Ok(_) => refused(&call, group::mismatch(), &MemberId::default()),
         Err(code) => refused(&call, code, &MemberId::default()),
     }
 }
 
-fn join(call: &Call, request: JoinGroupRequest) -> Join {
+fn join(call: &Call, request: JoinGroupRequest) -> JoinGroup {
     let mut bits = [0; 16];
     call.node.entropy.fill(&mut bits);
     let version = call.version.0;
-    Join {
+    JoinGroup {
         group: request.group_id.into(),
         member: request.member_id.into(),
         instance: request.group_instance_id.map(Into::into),
@@ -60,11 +64,11 @@ fn join(call: &Call, request: JoinGroupRequest) -> Join {
                 metadata: group::kept(&protocol.metadata),
             })
             .collect(),
-        abilities: JoinAbilities {
-            joins_in_two_steps: TWO_STEPS_FROM <= version,
-            can_skip_assignment: SKIPS_FROM <= version,
+        capabilities: JoinCapabilities {
+            requires_known_member_id: TWO_STEPS_FROM <= version,
+            supports_skip_assignment: SKIPS_FROM <= version,
         },
-        unique: dashed(Uuid::from_random_bits(u128::from_be_bytes(bits))),
+        member_id_suffix: dashed(Uuid::from_random_bits(u128::from_be_bytes(bits))),
     }
 }
 
@@ -75,7 +79,7 @@ fn dashed(id: Uuid) -> String {
     parts.join("-")
 }
 
-fn accepted(joined: Joined) -> JoinGroupResponse {
+fn accepted(joined: JoinGroupResult) -> JoinGroupResponse {
     JoinGroupResponse {
         generation_id: joined.generation.0,
         protocol_type: Some(joined.protocol_type),

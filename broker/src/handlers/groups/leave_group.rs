@@ -2,7 +2,7 @@
 //!
 //! Must not: know the members of a group.
 
-use broker_core::group::{InstanceId, Leave, MemberId, Reply, Request};
+use broker_core::group::{InstanceId, LeaveGroup, MemberId, Reply, Request};
 use metadata::access::Operation;
 use wire::ErrorCode;
 use wire::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberResponse};
@@ -28,7 +28,7 @@ pub async fn answer(call: Call, request: LeaveGroupRequest) -> LeaveGroupRespons
         };
         request.members.iter().map(one).collect()
     };
-    let leave = Leave {
+    let leave = LeaveGroup {
         group: request.group_id.as_str().into(),
         members,
     };

@@ -2,8 +2,8 @@
 //!
 //! Must not: ask other brokers.
 
-use broker_core::coordinator::{Kind, Reply, Unanswered};
-use broker_core::group::{self, Listed};
+use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply};
+use broker_core::group::{self, GroupListing};
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
@@ -19,7 +19,7 @@ pub async fn answer(call: Call, request: ListGroupsRequest) -> ListGroupsRespons
     let listing = call
         .node
         .coordinators
-        .list(&call.image, call.node.id, Kind::Groups)
+        .list(&call.image, call.node.id, CoordinatorType::Groups)
         .await;
     let is_wanted = |filter: &[String], word: &str| {
         filter.is_empty()
@@ -38,8 +38,8 @@ pub async fn answer(call: Call, request: ListGroupsRequest) -> ListGroupsRespons
         .filter(|group| is_open(group.group.as_str()))
         .filter(|group| is_kind_wanted && is_wanted(&request.states_filter, group.state.name()));
     ListGroupsResponse {
-        error_code: if listing.unanswered == Some(Unanswered::Loading) {
-            errors::of_unanswered(Unanswered::Loading)
+        error_code: if listing.unanswered == Some(CoordinatorUnavailable::LoadInProgress) {
+            errors::of_unanswered(CoordinatorUnavailable::LoadInProgress)
         } else {
             ErrorCode::NONE
         },
@@ -55,7 +55,7 @@ pub async fn answer(call: Call, request: ListGroupsRequest) -> ListGroupsRespons
     }
 }
 
-fn listed(reply: Reply) -> Vec<Listed> {
+fn listed(reply: Reply) -> Vec<GroupListing> {
     match reply {
         Reply::Group(group::Reply::List(groups)) => groups,
         _ => Vec::new(),

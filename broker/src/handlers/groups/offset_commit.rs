@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use broker_core::group::{Commit, CommittedOffset, Generation, Refusal, Reply, Request};
+use broker_core::group::{CommittedOffset, Generation, OffsetCommit, Refusal, Reply, Request};
 use ids::Uuid;
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
@@ -145,13 +145,17 @@ fn known(
 }
 
 /// The request as the coordinator takes it.
-pub(super) fn of(request: &OffsetCommitRequest, stranger: Refusal, offsets: Vec<CommittedOffset>) -> Commit {
-    Commit {
+pub(super) fn of(
+    request: &OffsetCommitRequest,
+    stranger: Refusal,
+    offsets: Vec<CommittedOffset>,
+) -> OffsetCommit {
+    OffsetCommit {
         group: request.group_id.as_str().into(),
         member: request.member_id.as_str().into(),
         instance: request.group_instance_id.as_deref().map(Into::into),
         generation: Generation(request.generation_id_or_member_epoch),
-        stranger,
+        unknown_group_error: stranger,
         retention: u64::try_from(request.retention_time_ms)
             .ok()
             .map(Duration::from_millis),

@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::group::{Fetch, FetchTopic, FetchedTopic, OffsetValue, Reply, Request, Stability};
+use broker_core::group::{
+    FetchedTopic, OffsetFetch, OffsetFetchTopic, OffsetStability, OffsetValue, Reply, Request,
+};
 use ids::Uuid;
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
@@ -27,9 +29,9 @@ const WITHOUT_CODE: i16 = 1;
 /// Answers the request.
 pub async fn answer(call: Call, request: OffsetFetchRequest) -> OffsetFetchResponse {
     let stability = if request.require_stable {
-        Stability::AfterPendingWrites
+        OffsetStability::RequireStable
     } else {
-        Stability::Any
+        OffsetStability::Any
     };
     if SEVERAL_FROM <= call.version.0 {
         let mut answered = Vec::with_capacity(request.groups.len());
@@ -64,7 +66,11 @@ fn as_group(request: &OffsetFetchRequest) -> OffsetFetchRequestGroup {
     }
 }
 
-async fn one(call: &Call, group: &OffsetFetchRequestGroup, stability: Stability) -> OffsetFetchResponseGroup {
+async fn one(
+    call: &Call,
+    group: &OffsetFetchRequestGroup,
+    stability: OffsetStability,
+) -> OffsetFetchResponseGroup {
     if !group::may(call, Operation::Describe, &group.group_id) {
         return refused(group, ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
@@ -80,7 +86,7 @@ async fn one(call: &Call, group: &OffsetFetchRequestGroup, stability: Stability)
             Err(code) => refused_here.push(Some(code)),
         }
     }
-    let fetch = Fetch {
+    let fetch = OffsetFetch {
         group: group.group_id.as_str().into(),
         topics: asked.map(|_| wanted),
         stability,
@@ -113,7 +119,7 @@ async fn one(call: &Call, group: &OffsetFetchRequestGroup, stability: Stability)
 }
 
 /// A topic as the coordinator knows it: by name. An id that nobody has is refused here, and so is what the client may not see.
-fn known(call: &Call, topic: &OffsetFetchRequestTopics) -> Result<FetchTopic, ErrorCode> {
+fn known(call: &Call, topic: &OffsetFetchRequestTopics) -> Result<OffsetFetchTopic, ErrorCode> {
     let has_ids = WITH_IDS <= call.version.0;
     let known = group::topic(call, &topic.name, topic.topic_id, has_ids);
     let name = match known {
@@ -124,7 +130,7 @@ fn known(call: &Call, topic: &OffsetFetchRequestTopics) -> Result<FetchTopic, Er
     if !call.may(Operation::Describe, ResourceType::Topic, name) {
         return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     }
-    Ok(FetchTopic {
+    Ok(OffsetFetchTopic {
         name: name.into(),
         id: known.map(|known| known.id),
         partitions: topic.partition_indexes.clone(),

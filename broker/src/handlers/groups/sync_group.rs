@@ -2,7 +2,7 @@
 //!
 //! Must not: read an assignment.
 
-use broker_core::group::{Generation, Refusal, Reply, Request, Sync};
+use broker_core::group::{Generation, Refusal, Reply, Request, SyncGroup};
 use metadata::access::Operation;
 use wire::ErrorCode;
 use wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
@@ -37,8 +37,8 @@ pub async fn answer(call: Call, request: SyncGroupRequest) -> SyncGroupResponse 
     }
 }
 
-fn sync(request: SyncGroupRequest) -> Sync {
-    Sync {
+fn sync(request: SyncGroupRequest) -> SyncGroup {
+    SyncGroup {
         group: request.group_id.into(),
         member: request.member_id.into(),
         instance: request.group_instance_id.map(Into::into),

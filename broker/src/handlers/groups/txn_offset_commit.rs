@@ -2,9 +2,9 @@
 //!
 //! Must not: have rules of its own for topics and partitions.
 
-use broker_core::coordinator::{self, Kind};
-use broker_core::group::{Commit, CommittedOffset, Refusal, Request, Staging};
-use broker_core::transaction::{Guard, Producer, Version};
+use broker_core::coordinator::{self, CoordinatorType};
+use broker_core::group::{CommittedOffset, OffsetCommit, Refusal, Request, TxnCommit};
+use broker_core::transaction::{ProducerIdAndEpoch, TransactionVersion, VerificationToken};
 use ids::ProducerId;
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
@@ -59,31 +59,42 @@ pub async fn answer(call: Call, request: TxnOffsetCommitRequest) -> TxnOffsetCom
 }
 
 /// One code for each offset.
-async fn stage(call: &Call, request: &TxnOffsetCommitRequest, commit: Commit) -> Vec<ErrorCode> {
+async fn stage(call: &Call, request: &TxnOffsetCommitRequest, commit: OffsetCommit) -> Vec<ErrorCode> {
     let count = commit.offsets.len();
     match staging(call, request).await {
         Ok(staging) => {
-            offset_commit::ask(call, &request.group_id, count, Request::Stage(staging, commit)).await
+            offset_commit::ask(
+                call,
+                &request.group_id,
+                count,
+                Request::TxnCommit(staging, commit),
+            )
+            .await
         }
         Err(code) => vec![code; count],
     }
 }
 
-async fn staging(call: &Call, request: &TxnOffsetCommitRequest) -> Result<Staging, ErrorCode> {
-    let place = coordinator::coordinated_by(&call.image, call.node.id, Kind::Groups, &request.group_id);
+async fn staging(call: &Call, request: &TxnOffsetCommitRequest) -> Result<TxnCommit, ErrorCode> {
+    let place = coordinator::local_coordinator_partition(
+        &call.image,
+        call.node.id,
+        CoordinatorType::Groups,
+        &request.group_id,
+    );
     let hosted = place
         .and_then(|place| call.node.partitions.get(place))
         .ok_or(ErrorCode::NOT_COORDINATOR)?;
     let writer = Writer {
         id: &request.transactional_id,
-        producer: Producer {
+        producer: ProducerIdAndEpoch {
             id: ProducerId(request.producer_id),
             epoch: request.producer_epoch,
         },
         version: if ADDS <= call.version.0 {
-            Version::Two
+            TransactionVersion::Two
         } else {
-            Version::Zero
+            TransactionVersion::Zero
         },
     };
     let guard = verify::guards(&call.node, &call.image, writer, &[(hosted, 0)])
@@ -93,9 +104,9 @@ async fn staging(call: &Call, request: &TxnOffsetCommitRequest) -> Result<Stagin
     let guard = guard.map_err(|code| {
         errors::of_verification(code, writer.version, KNOWS_ABORTABLE <= call.version.0, later)
     })?;
-    Ok(Staging {
+    Ok(TxnCommit {
         producer: writer.producer,
-        guard: guard.map(|guard| Guard(guard.0)),
+        guard: guard.map(|guard| VerificationToken(guard.0)),
     })
 }
 

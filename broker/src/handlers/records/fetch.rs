@@ -8,10 +8,13 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::fetch::{Bound, Budget, Isolation, Origin, Outcome, Reader, Sizes};
+use broker_core::fetch::{
+    ClientMetadata, FetchBudget, FetchClient, FetchIsolation, FetchLimits, IsolationLevel, ReadOutcome,
+};
 use broker_core::offsets::LogStart;
 use broker_core::session::{
-    Ask, Context, Listing, Naming, PartitionKey, ReaderKind, Request, TopicKey, Wanted,
+    FetchContext, PartitionFetchParams, PartitionKey, ReaderKind, ResponseInclusion, SessionFetchRequest,
+    SessionRequest, TopicKey, TopicNaming,
 };
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use tokio::sync::Notify;
@@ -41,10 +44,10 @@ pub fn begin(call: Call, header: RequestHeader, request: FetchRequest) -> Begun 
     let v = call.version.0;
     let reader = reader(v, &request);
     let kind = match reader {
-        Reader::Consumer { .. } => ReaderKind::Consumer,
-        Reader::Follower { .. } => ReaderKind::Follower,
+        FetchClient::Consumer { .. } => ReaderKind::Consumer,
+        FetchClient::Follower { .. } => ReaderKind::Follower,
     };
-    if let Reader::Follower { id, .. } = reader
+    if let FetchClient::Follower { id, .. } = reader
         && !call.is_broker(id)
     {
         let refused = request.refused(&call, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
@@ -56,25 +59,27 @@ pub fn begin(call: Call, header: RequestHeader, request: FetchRequest) -> Begun 
         ReaderKind::Consumer => call.meter.refuses_fetch(),
         ReaderKind::Follower => None,
     };
-    let asked = Request {
-        ask: match Ask::of_request(request.session_id, request.session_epoch) {
+    let asked = SessionFetchRequest {
+        session_request: match SessionRequest::from_id_and_epoch(request.session_id, request.session_epoch) {
             // No client takes an answer without partitions for the beginning of a session.
-            Ask::Begin { drop } if throttle.is_some() => Ask::Sessionless { drop },
+            SessionRequest::Create { close: drop } if throttle.is_some() => {
+                SessionRequest::Sessionless { close: drop }
+            }
             ask => ask,
         },
         naming: if v < WITH_IDS {
-            Naming::ByName
+            TopicNaming::ByName
         } else {
-            Naming::ById
+            TopicNaming::ById
         },
         reader: kind,
-        wanted: wanted(v, &request.topics),
+        partitions: wanted(v, &request.topics),
         forgotten: forgotten(v, &request),
     };
     // Only a session that begins needs a number, and the machine is asked for it by a system call.
-    let fresh = match asked.ask {
-        Ask::Begin { .. } => call.node.entropy.below(1 << 31) as i32,
-        Ask::Sessionless { .. } | Ask::Continue { .. } => 0,
+    let fresh = match asked.session_request {
+        SessionRequest::Create { .. } => call.node.entropy.below(1 << 31) as i32,
+        SessionRequest::Sessionless { .. } | SessionRequest::Incremental { .. } => 0,
     };
     let context = match call.node.fetch_sessions.context(asked, fresh, call.node.now()) {
         Ok(context) => context,
@@ -97,20 +102,20 @@ pub fn begin(call: Call, header: RequestHeader, request: FetchRequest) -> Begun 
 fn reading(
     call: &Call,
     request: &FetchRequest,
-    reader: Reader,
+    reader: FetchClient,
     kind: ReaderKind,
-    context: &Context,
+    context: &FetchContext,
 ) -> Reading {
     let bytes = |bytes: i32| u64::try_from(bytes).unwrap_or(0);
     Reading {
         reader,
         nearby: Nearby::of(call, reader, &request.rack_id),
         session: context.session(),
-        sizes: Sizes {
+        sizes: FetchLimits {
             request_max: Some(bytes(request.max_bytes)),
             broker_max: u64::from(call.node.settings.limits.fetch_bytes_max),
             quota_max: call.meter.fetch_bytes_max(),
-            min: bytes(request.min_bytes),
+            min_bytes: bytes(request.min_bytes),
         },
         nonsense: nonsense(request),
         forbidden: fetch_read::forbidden(call, kind, context.partitions()),
@@ -118,7 +123,7 @@ fn reading(
 }
 
 /// The answer to a consumer that owes something. Its session goes on.
-fn nothing_yet(call: &Call, header: &RequestHeader, context: &Context, throttle: Duration) -> Answer {
+fn nothing_yet(call: &Call, header: &RequestHeader, context: &FetchContext, throttle: Duration) -> Answer {
     let response = FetchResponse {
         session_id: context.session().map_or(0, |session| session.0),
         throttle_time_ms: in_millis(throttle),
@@ -134,7 +139,7 @@ fn nonsense(request: &FetchRequest) -> Option<ErrorCode> {
     (!(0..=1).contains(&request.isolation_level)).then_some(errors::UNKNOWN_ISOLATION)
 }
 
-fn reader(v: i16, request: &FetchRequest) -> Reader {
+fn reader(v: i16, request: &FetchRequest) -> FetchClient {
     let (id, epoch) = if v < WITH_REPLICA_STATE {
         (request.replica_id, -1)
     } else {
@@ -144,20 +149,20 @@ fn reader(v: i16, request: &FetchRequest) -> Reader {
         )
     };
     if 0 <= id {
-        return Reader::Follower {
+        return FetchClient::Follower {
             id: BrokerId(id),
             epoch: (0 <= epoch).then_some(BrokerEpoch(epoch)),
         };
     }
-    Reader::Consumer {
-        origin: if v < WITH_CLIENT_METADATA {
-            Origin::Unknown
+    FetchClient::Consumer {
+        client_metadata: if v < WITH_CLIENT_METADATA {
+            ClientMetadata::Absent
         } else {
-            Origin::Known
+            ClientMetadata::Present
         },
         isolation: match request.isolation_level {
-            1 => Isolation::ReadCommitted,
-            _ => Isolation::ReadUncommitted,
+            1 => IsolationLevel::ReadCommitted,
+            _ => IsolationLevel::ReadUncommitted,
         },
     }
 }
@@ -170,7 +175,7 @@ fn topic_key(v: i16, name: &str, id: ids::Uuid) -> TopicKey {
     }
 }
 
-fn wanted(v: i16, topics: &[FetchTopic]) -> Vec<(PartitionKey, Wanted)> {
+fn wanted(v: i16, topics: &[FetchTopic]) -> Vec<(PartitionKey, PartitionFetchParams)> {
     let of_partition = |topic: &TopicKey, partition: &FetchPartition| {
         let key = PartitionKey {
             topic: topic.clone(),
@@ -178,7 +183,7 @@ fn wanted(v: i16, topics: &[FetchTopic]) -> Vec<(PartitionKey, Wanted)> {
         };
         // Any negative epoch is "not known" (F-3).
         let epoch = |epoch: i32| (0 <= epoch).then_some(LeaderEpoch(epoch));
-        let wanted = Wanted {
+        let wanted = PartitionFetchParams {
             offset: Offset(partition.fetch_offset),
             max_bytes: partition.partition_max_bytes,
             leader_epoch: epoch(partition.current_leader_epoch),
@@ -188,7 +193,7 @@ fn wanted(v: i16, topics: &[FetchTopic]) -> Vec<(PartitionKey, Wanted)> {
         };
         (key, wanted)
     };
-    let mut wanted: Vec<(PartitionKey, Wanted)> = Vec::new();
+    let mut wanted: Vec<(PartitionKey, PartitionFetchParams)> = Vec::new();
     let mut places: BTreeMap<PartitionKey, usize> = BTreeMap::new();
     for topic in topics {
         let named = topic_key(v, &topic.topic, topic.topic_id);
@@ -226,7 +231,7 @@ fn forgotten(v: i16, request: &FetchRequest) -> Vec<PartitionKey> {
 async fn answer(
     call: Call,
     header: RequestHeader,
-    context: Context,
+    context: FetchContext,
     reading: Reading,
     max_wait: Duration,
 ) -> Answer {
@@ -241,7 +246,7 @@ async fn answer(
     if let Nearby::Follower(id) = reading.nearby {
         for read in reads.iter().flatten().filter(|read| read.diverging.is_none()) {
             let mut followers = read.hosted.followers.lock();
-            followers.told(id, read.leader_epoch, read.watermark);
+            followers.record_sent_high_watermark(id, read.leader_epoch, read.watermark);
         }
     }
     let noted: Vec<_> = context
@@ -256,7 +261,7 @@ async fn answer(
         .iter()
         .zip(reads)
         .zip(listings)
-        .filter(|(_, listing)| *listing == Listing::Listed)
+        .filter(|(_, listing)| *listing == ResponseInclusion::Included)
         .map(|(((key, _), read), _)| (key, read))
         .collect();
     // What is not there stands behind what was read (F-2).
@@ -265,17 +270,17 @@ async fn answer(
             .is_err_and(|failure| failure.resolved == Resolved::No)
     });
     let asked_by = match reading.reader {
-        Reader::Follower { .. } => AskedBy::Follower,
-        Reader::Consumer { .. } => AskedBy::Client,
+        FetchClient::Follower { .. } => AskedBy::Follower,
+        FetchClient::Consumer { .. } => AskedBy::Client,
     };
     fetch_answer::assemble(&call, &header, context.session(), listed.into_iter(), asked_by)
 }
 
 /// Counts what a partition gave.
-fn count(reader: Reader, read: &Result<Read, Failure>) {
+fn count(reader: FetchClient, read: &Result<Read, Failure>) {
     match (read, reader) {
-        (Ok(read), Reader::Follower { .. }) => read.hosted.traffic.replicated_out(read.size() as u64),
-        (Ok(read), Reader::Consumer { .. }) => read.hosted.traffic.consumed(read.size() as u64),
+        (Ok(read), FetchClient::Follower { .. }) => read.hosted.traffic.replicated_out(read.size() as u64),
+        (Ok(read), FetchClient::Consumer { .. }) => read.hosted.traffic.consumed(read.size() as u64),
         (
             Err(Failure {
                 broken: Some(hosted), ..
@@ -296,13 +301,13 @@ enum Round {
 /// Reads all partitions in order; says whether the answer is due (F-11, F-12).
 fn read_all(
     call: &Call,
-    context: &Context,
+    context: &FetchContext,
     reading: &Reading,
     max_wait: Duration,
     round: Round,
 ) -> (Vec<Result<Read, Failure>>, bool) {
-    let mut budget = Budget::of(reading.sizes);
-    let mut outcome = Outcome::Plain;
+    let mut budget = FetchBudget::new(reading.sizes);
+    let mut outcome = ReadOutcome::Normal;
     let partitions = context.partitions();
     let mut reads = Vec::with_capacity(partitions.len());
     let mut throttled = Throttled::of(call, reading.reader);
@@ -316,48 +321,52 @@ fn read_all(
                 if let Some(throttled) = &mut throttled {
                     throttled.hold_back(read, wanted.offset);
                 }
-                budget.took(read.size() as u64);
+                budget.consume(read.size() as u64);
                 if read.diverging.is_some() || read.preferred.is_some() {
-                    outcome = Outcome::News;
-                } else if let (Reader::Follower { id, epoch }, Round::First) = (reading.reader, round) {
+                    outcome = ReadOutcome::RespondImmediately;
+                } else if let (FetchClient::Follower { id, epoch }, Round::First) = (reading.reader, round) {
                     fetch_read::report(call, reading, id, epoch, wanted, read);
                 }
                 if let Nearby::Follower(id) = reading.nearby
-                    && read.hosted.followers.lock().awaits(id, read.watermark)
+                    && read
+                        .hosted
+                        .followers
+                        .lock()
+                        .needs_high_watermark(id, read.watermark)
                 {
-                    outcome = Outcome::News;
+                    outcome = ReadOutcome::RespondImmediately;
                 }
             }
-            Err(_) => outcome = Outcome::News,
+            Err(_) => outcome = ReadOutcome::RespondImmediately,
         }
         reads.push(read);
     }
-    let due = budget.answers_at_once(max_wait, partitions.len(), outcome);
+    let due = budget.should_respond_now(max_wait, partitions.len(), outcome);
     (reads, due)
 }
 
 /// Waits until enough is there, something must be told, or the time is over (F-13).
 async fn wait(
     call: &Call,
-    context: &Context,
+    context: &FetchContext,
     reading: &Reading,
     max_wait: Duration,
     first: Vec<Result<Read, Failure>>,
 ) -> Vec<Result<Read, Failure>> {
     let bound = match reading.reader {
-        Reader::Follower { .. } => Bound::LogEnd,
-        Reader::Consumer {
-            isolation: Isolation::ReadCommitted,
+        FetchClient::Follower { .. } => FetchIsolation::LogEnd,
+        FetchClient::Consumer {
+            isolation: IsolationLevel::ReadCommitted,
             ..
-        } => Bound::LastStable,
-        Reader::Consumer {
-            isolation: Isolation::ReadUncommitted,
+        } => FetchIsolation::LastStable,
+        FetchClient::Consumer {
+            isolation: IsolationLevel::ReadUncommitted,
             ..
-        } => Bound::Watermark,
+        } => FetchIsolation::HighWatermark,
     };
     let waiting = Waiting::register(call, first, bound);
     if let Nearby::Follower(_) = reading.nearby {
-        waiting.add(Bound::Watermark);
+        waiting.add(FetchIsolation::HighWatermark);
     }
     let deadline = tokio::time::sleep(max_wait);
     tokio::pin!(deadline);
@@ -383,7 +392,7 @@ struct Waiting {
 
 impl Waiting {
     /// Where it has read; with a failure among them it would not wait.
-    fn register(call: &Call, reads: Vec<Result<Read, Failure>>, bound: Bound) -> Waiting {
+    fn register(call: &Call, reads: Vec<Result<Read, Failure>>, bound: FetchIsolation) -> Waiting {
         let woken = Arc::new(Notify::new());
         let partitions = reads
             .into_iter()
@@ -400,7 +409,7 @@ impl Waiting {
     }
 
     /// It is woken whenever this bound of a partition moves.
-    fn add(&self, bound: Bound) {
+    fn add(&self, bound: FetchIsolation) {
         for (hosted, looked) in &self.partitions {
             hosted.waits.add(bound, &self.woken, *looked);
         }

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::hints;
-use broker_core::session::{Answered, Notice, PartitionKey, Records as HasRecords, SessionId, TopicKey};
+use broker_core::session::{
+    PartitionKey, PartitionReadResult, RecordsPresent as HasRecords, ResponseHint, SessionId, TopicKey,
+};
 use bytes::Bytes;
 use ids::BrokerId;
 use partition_log::AbortedTransaction as Aborted;
@@ -27,21 +29,21 @@ use crate::net::response::{FileSlice, Response};
 const WITH_HINTS: i16 = 16;
 
 /// What the session must know of an answer.
-pub fn noted(read: &Result<Read, Failure>) -> Answered {
+pub fn noted(read: &Result<Read, Failure>) -> PartitionReadResult {
     match read {
-        Err(_) => Answered::Failed,
-        Ok(read) => Answered::Read {
+        Err(_) => PartitionReadResult::Failed,
+        Ok(read) => PartitionReadResult::Read {
             records: if read.size() == 0 {
-                HasRecords::None
+                HasRecords::No
             } else {
-                HasRecords::Some
+                HasRecords::Yes
             },
-            watermark: read.watermark,
+            high_watermark: read.watermark,
             log_start: read.log_start,
-            notice: match (read.diverging, read.preferred) {
-                (Some(_), _) => Notice::Diverging,
-                (None, Some(replica)) => Notice::PreferredReplica(replica),
-                (None, None) => Notice::None,
+            hint: match (read.diverging, read.preferred) {
+                (Some(_), _) => ResponseHint::Diverging,
+                (None, Some(replica)) => ResponseHint::PreferredReplica(replica),
+                (None, None) => ResponseHint::None,
             },
         },
     }

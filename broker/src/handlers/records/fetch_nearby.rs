@@ -1,8 +1,8 @@
 //! What a fetch does more where `replica.selector.class` chooses by rack (F-44 to F-46).
 //!
-//! Must not: choose; [`broker_core::fetch::Followers`] does.
+//! Must not: choose; [`broker_core::fetch::ReplicaSelector`] does.
 
-use broker_core::fetch::Reader;
+use broker_core::fetch::FetchClient;
 use broker_core::hints;
 use ids::{BrokerId, Offset};
 use metadata::config::ReplicaSelector;
@@ -23,12 +23,12 @@ pub(super) enum Nearby {
 
 impl Nearby {
     /// Of a request that names this rack.
-    pub fn of(call: &Call, reader: Reader, rack: &str) -> Nearby {
+    pub fn of(call: &Call, reader: FetchClient, rack: &str) -> Nearby {
         match reader {
             _ if call.node.settings.replica_selector != ReplicaSelector::RackAware => Nearby::No,
-            Reader::Follower { id, .. } => Nearby::Follower(id),
-            Reader::Consumer { .. } if rack.is_empty() => Nearby::No,
-            Reader::Consumer { .. } => Nearby::Consumer(rack.to_owned()),
+            FetchClient::Follower { id, .. } => Nearby::Follower(id),
+            FetchClient::Consumer { .. } if rack.is_empty() => Nearby::No,
+            FetchClient::Consumer { .. } => Nearby::Consumer(rack.to_owned()),
         }
     }
 
@@ -44,6 +44,6 @@ impl Nearby {
         };
         let (seen, start) = (hosted.seen.load(), convert::facts(hosted.log.bounds()).start);
         let followers = hosted.followers.lock();
-        followers.preferred(&seen.assignment, from, start, is_near)
+        followers.preferred_read_replica(&seen.assignment, from, start, is_near)
     }
 }

@@ -6,11 +6,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker_core::fetch::{
-    self, Allowance, Bound, Budget, Claim, FetchRefusal, Isolation, LeaderHint, Reader, Sizes,
+    self, ExpectedPartition, FetchBudget, FetchClient, FetchIsolation, FetchLimits, FetchRefusal,
+    IsolationLevel, LeaderHint, PartitionLimit,
 };
-use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart};
+use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
 use broker_core::replica::FollowerFetch;
-use broker_core::session::{PartitionKey, ReaderKind, SessionId, TopicKey, Wanted};
+use broker_core::session::{PartitionFetchParams, PartitionKey, ReaderKind, SessionId, TopicKey};
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
 use metadata::access::Operation;
 use metadata::image::Topic;
@@ -26,10 +27,10 @@ use crate::storage::waiting_fetches::Looked;
 
 /// Who reads, and how.
 pub(super) struct Reading {
-    pub reader: Reader,
+    pub reader: FetchClient,
     pub nearby: Nearby,
     pub session: Option<SessionId>,
-    pub sizes: Sizes,
+    pub sizes: FetchLimits,
     /// A limit of the request, or its isolation, is one that no request has.
     pub nonsense: Option<ErrorCode>,
     /// Topics that the client may not read; mostly none.
@@ -41,7 +42,7 @@ pub(super) struct Reading {
 pub(super) fn forbidden(
     call: &Call,
     reader: ReaderKind,
-    partitions: &[(PartitionKey, Wanted)],
+    partitions: &[(PartitionKey, PartitionFetchParams)],
 ) -> BTreeSet<TopicKey> {
     let mut forbidden = BTreeSet::new();
     if reader == ReaderKind::Follower || call.node.settings.authorizer.is_none() {
@@ -83,7 +84,7 @@ pub struct Read {
     /// The records, if there are any for this reader.
     pub slice: Option<FileSlice>,
     /// Where the reader's history leaves ours.
-    pub diverging: Option<EpochEnd>,
+    pub diverging: Option<EpochEndOffset>,
     /// Where the reader is to read instead (F-45).
     pub preferred: Option<BrokerId>,
     /// Transactions whose records a read-committed reader skips.
@@ -177,7 +178,8 @@ fn successor<'a>(
     key: &PartitionKey,
 ) -> Option<Result<&'a Arc<Topic>, Failure>> {
     let name = call.node.fetch_sessions.name(reading.session?, key)?;
-    if matches!(reading.reader, Reader::Consumer { .. }) && !call.may_with_topic(Operation::Read, &name) {
+    if matches!(reading.reader, FetchClient::Consumer { .. }) && !call.may_with_topic(Operation::Read, &name)
+    {
         return Some(Err(Failure::unresolved(ErrorCode::TOPIC_AUTHORIZATION_FAILED)));
     }
     Some(topic(call, &TopicKey::Name(name)))
@@ -191,8 +193,8 @@ pub fn read(
     call: &Call,
     reading: &Reading,
     key: &PartitionKey,
-    wanted: &Wanted,
-    budget: &Budget,
+    wanted: &PartitionFetchParams,
+    budget: &FetchBudget,
 ) -> Result<Read, Failure> {
     if reading.forbidden.contains(&key.topic) {
         return Err(Failure::unresolved(ErrorCode::TOPIC_AUTHORIZATION_FAILED));
@@ -210,20 +212,21 @@ pub fn read(
     }
     if let Some(last_fetched) = wanted.last_fetched_epoch {
         let found = epoch_end(&hosted, last_fetched);
-        read.diverging = fetch::divergence(last_fetched, wanted.offset, found, read.log_start, read.log_end)?;
+        read.diverging =
+            fetch::diverging_epoch(last_fetched, wanted.offset, found, read.log_start, read.log_end)?;
         if read.diverging.is_some() {
             return Ok(read);
         }
     }
-    fetch::check_range(wanted.offset, read.log_start, read.log_end)?;
+    fetch::check_offset_range(wanted.offset, read.log_start, read.log_end)?;
     let upto = match bound {
-        Bound::LogEnd => read.log_end.0,
-        Bound::Watermark => read.watermark.0,
-        Bound::LastStable => read.last_stable,
+        FetchIsolation::LogEnd => read.log_end.0,
+        FetchIsolation::HighWatermark => read.watermark.0,
+        FetchIsolation::LastStable => read.last_stable,
     };
     let (limit, first) = match size_max {
-        Allowance::OneBatchOrUpTo(limit) => (limit, FirstBatch::Always),
-        Allowance::UpTo(limit) => (limit, FirstBatch::WithinLimit),
+        PartitionLimit::OneBatchOrUpTo(limit) => (limit, FirstBatch::Always),
+        PartitionLimit::UpTo(limit) => (limit, FirstBatch::WithinLimit),
     };
     if wanted.offset < upto {
         let limit = u32::try_from(limit).unwrap_or(u32::MAX);
@@ -233,8 +236,8 @@ pub fn read(
             ..Failure::plain(errors::of_read(&error))
         })?;
     }
-    if let Reader::Consumer {
-        isolation: Isolation::ReadCommitted,
+    if let FetchClient::Consumer {
+        isolation: IsolationLevel::ReadCommitted,
         ..
     } = reading.reader
     {
@@ -277,17 +280,17 @@ fn admitted(
     hosted: &Hosted,
     reading: &Reading,
     key: &PartitionKey,
-    wanted: &Wanted,
-) -> Result<(Bound, LeaderEpoch), Failure> {
+    wanted: &PartitionFetchParams,
+) -> Result<(FetchIsolation, LeaderEpoch), Failure> {
     let seen = hosted.seen.load();
-    let claim = Claim {
+    let claim = ExpectedPartition {
         leader_epoch: wanted.leader_epoch,
         topic: match key.topic {
             TopicKey::Id(id) => Some(id),
             TopicKey::Name(_) => None,
         },
     };
-    let bound = fetch::admit(&seen.view, &seen.assignment, reading.reader, claim)?;
+    let bound = fetch::validate_fetch(&seen.view, &seen.assignment, reading.reader, claim)?;
     Ok((bound, seen.view.leader_epoch))
 }
 
@@ -323,10 +326,10 @@ fn aborted(
 }
 
 /// Where an epoch ended in this log (L-51).
-pub fn epoch_end(hosted: &Hosted, epoch: LeaderEpoch) -> Option<EpochEnd> {
+pub fn epoch_end(hosted: &Hosted, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
     match hosted.log.end_offset_for_epoch(epoch) {
         partition_log::EpochEnd::Undefined => None,
-        partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd { epoch, end }),
+        partition_log::EpochEnd::At { epoch, end } => Some(EpochEndOffset { epoch, end }),
     }
 }
 
@@ -336,7 +339,7 @@ pub(super) fn report(
     reading: &Reading,
     follower: BrokerId,
     epoch: Option<BrokerEpoch>,
-    wanted: &Wanted,
+    wanted: &PartitionFetchParams,
     read: &Read,
 ) {
     let fetch = FollowerFetch {
@@ -348,7 +351,7 @@ pub(super) fn report(
         at: call.node.now(),
     };
     if let Nearby::Follower(_) = reading.nearby {
-        read.hosted.followers.lock().fetched(follower, fetch);
+        read.hosted.followers.lock().on_follower_fetch(follower, fetch);
     }
     let partition = read.hosted.id;
     read.hosted.lane.bring(Event::FollowerFetched {

@@ -1,6 +1,6 @@
 //! A follower's fetch under this leader's throttle: what is beyond it gives no records, and ends no wait (F-16).
 
-use broker_core::fetch::Reader;
+use broker_core::fetch::FetchClient;
 use ids::{BrokerId, Offset};
 
 use super::fetch_read::Read;
@@ -16,12 +16,12 @@ pub(super) struct Throttled<'a> {
 
 impl<'a> Throttled<'a> {
     /// Nothing for a consumer, and where no throttle is set.
-    pub fn of(call: &'a Call, reader: Reader) -> Option<Self> {
-        let Reader::Follower { id: follower, .. } = reader else {
+    pub fn of(call: &'a Call, reader: FetchClient) -> Option<Self> {
+        let FetchClient::Follower { id: follower, .. } = reader else {
             return None;
         };
         let promised = 0;
-        (!call.node.leader_throttle.lock().is_off()).then_some(Self {
+        (!call.node.leader_throttle.lock().is_disabled()).then_some(Self {
             call,
             follower,
             promised,
@@ -33,9 +33,9 @@ impl<'a> Throttled<'a> {
         let (node, copy) = (&self.call.node, (read.hosted.id, self.follower));
         let throttle = node.leader_throttle.lock();
         // Not the image of the request: the follower may have joined while it waited.
-        if throttle.covers(&node.published.load().image, copy) {
+        if throttle.is_throttled(&node.published.load().image, copy) {
             read.slice
-                .take_if(|_| throttle.holds_back(copy, from, self.promised, node.now()));
+                .take_if(|_| throttle.is_quota_exceeded(copy, from, self.promised, node.now()));
             self.promised += read.size() as u64;
         }
     }
@@ -44,8 +44,8 @@ impl<'a> Throttled<'a> {
     pub fn charge(&self, read: &Read) {
         let (node, copy) = (&self.call.node, (read.hosted.id, self.follower));
         let mut throttle = node.leader_throttle.lock();
-        if read.slice.is_some() && throttle.covers(&node.published.load().image, copy) {
-            throttle.take(copy, read.size() as u64, read.log_end.0, node.now());
+        if read.slice.is_some() && throttle.is_throttled(&node.published.load().image, copy) {
+            throttle.record(copy, read.size() as u64, read.log_end.0, node.now());
         }
     }
 }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker_core::fetch::{self, LeaderHint};
-use broker_core::replica::Serving;
+use broker_core::replica::ServingState;
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use metadata::access::{Operation, ResourceType};
 use partition_log::TimestampedOffset;
@@ -168,16 +168,16 @@ fn find(
 
 /// The epoch, then who may answer (F-3, L-50). −1 is no claim; anything else below 0 is an epoch that is over.
 fn admit(seen: &Seen, given: i32, asked: Asked) -> Result<(), ErrorCode> {
-    if seen.view.serving == Serving::Offline {
+    if seen.view.serving == ServingState::Offline {
         return Err(ErrorCode::KAFKA_STORAGE_ERROR);
     }
     let hint = LeaderHint {
         leader: seen.view.leader,
         epoch: seen.view.leader_epoch,
     };
-    fetch::check_epoch((given != -1).then_some(LeaderEpoch(given)), hint)
+    fetch::check_leader_epoch((given != -1).then_some(LeaderEpoch(given)), hint)
         .map_err(|refusal| errors::of_fetch(&refusal))?;
-    let leads = matches!(seen.view.serving, Serving::Leader { .. });
+    let leads = matches!(seen.view.serving, ServingState::Leader { .. });
     if !leads && asked.replica != DEBUGGER {
         return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
     }
@@ -193,7 +193,7 @@ fn offset(hosted: &Hosted, seen: &Seen, asked: Asked) -> Result<ListOffsetsParti
     };
     // Until the watermark has reached the leadership's start, nobody knows where the committed log ends (L-49).
     let not_settled = match seen.view.serving {
-        Serving::Leader { epoch_start, .. } => {
+        ServingState::Leader { epoch_start, .. } => {
             asked.replica == CONSUMER && bounds.high_watermark < epoch_start.0
         }
         _ => false,

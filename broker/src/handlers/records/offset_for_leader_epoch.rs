@@ -3,7 +3,7 @@
 //! Must not: answer for a log that this broker does not lead.
 
 use broker_core::fetch::{self, LeaderHint};
-use broker_core::replica::Serving;
+use broker_core::replica::ServingState;
 use ids::{LeaderEpoch, PartitionId, PartitionIndex};
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
@@ -60,7 +60,7 @@ fn find(call: &Call, topic: &str, partition: &OffsetForLeaderPartition) -> Resul
         .find(id, state, call.node.id)
         .map_err(errors::of_absence)?;
     let seen = hosted.seen.load();
-    if seen.view.serving == Serving::Offline {
+    if seen.view.serving == ServingState::Offline {
         return Err(ErrorCode::KAFKA_STORAGE_ERROR);
     }
     let hint = LeaderHint {
@@ -69,8 +69,8 @@ fn find(call: &Call, topic: &str, partition: &OffsetForLeaderPartition) -> Resul
     };
     let claimed =
         (partition.current_leader_epoch != -1).then_some(LeaderEpoch(partition.current_leader_epoch));
-    fetch::check_epoch(claimed, hint).map_err(|refusal| errors::of_fetch(&refusal))?;
-    if !matches!(seen.view.serving, Serving::Leader { .. }) {
+    fetch::check_leader_epoch(claimed, hint).map_err(|refusal| errors::of_fetch(&refusal))?;
+    if !matches!(seen.view.serving, ServingState::Leader { .. }) {
         return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
     }
     // −1 is no epoch, and has no end; what is below counts as older than all (L-51).

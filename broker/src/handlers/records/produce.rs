@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::hints::{self, Arrival};
+use broker_core::hints::{self, ProduceRouting};
 use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
 use futures::FutureExt;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex};
@@ -149,9 +149,9 @@ fn held_until(call: &Call, request: &ProduceRequest, arrived: Moment) -> Option<
             .partitions
             .get(id)
             .and_then(|hosted| hosted.seen.load().led);
-        match hints::arrival(&call.image, id, call.node.id, led, arrived, now) {
-            Arrival::Hold { until } => Some(until),
-            Arrival::Refuse(_) | Arrival::Unknown | Arrival::Lead => None,
+        match hints::route_produce(&call.image, id, call.node.id, led, arrived, now) {
+            ProduceRouting::Delay { until } => Some(until),
+            ProduceRouting::Reject(_) | ProduceRouting::UnknownPartition | ProduceRouting::Accept => None,
         }
     })
     .max()
@@ -246,7 +246,7 @@ type Work = Vec<(PartitionId, Batch)>;
 
 fn sort(call: &Call, request: &ProduceRequest) -> (Sorted, Work) {
     let acks = match request.acks {
-        0 => Some(Acks::Nothing),
+        0 => Some(Acks::None),
         1 => Some(Acks::Leader),
         -1 => Some(Acks::All),
         _ => None,
@@ -404,7 +404,7 @@ fn answer(call: &Call, header: &RequestHeader, sorted: Sorted) -> Answer {
                 .collect(),
         })
         .collect();
-    if sorted.acks == Some(Acks::Nothing) {
+    if sorted.acks == Some(Acks::None) {
         let all = responses.iter().flat_map(|topic| &topic.partition_responses);
         let failed = all.into_iter().any(|partition| partition.error_code.is_error());
         return if failed { Answer::Close } else { Answer::Nothing };

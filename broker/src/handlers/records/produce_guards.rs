@@ -2,7 +2,7 @@
 //!
 //! Must not: append.
 
-use broker_core::transaction::{Producer, Version};
+use broker_core::transaction::{ProducerIdAndEpoch, TransactionVersion};
 use ids::{PartitionId, ProducerId};
 use partition_log::VerificationGuard;
 use wire::ErrorCode;
@@ -29,7 +29,7 @@ pub async fn guards(
         if !header.attributes.is_transactional() {
             continue;
         }
-        let this = Producer {
+        let this = ProducerIdAndEpoch {
             id: ProducerId(header.producer_id),
             epoch: header.producer_epoch,
         };
@@ -46,9 +46,9 @@ pub async fn guards(
         return guards;
     };
     let version = if ADDS <= call.version.0 {
-        Version::Two
+        TransactionVersion::Two
     } else {
-        Version::Zero
+        TransactionVersion::Zero
     };
     let given = verify::guards(
         &call.node,

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{Kind, OFFSETS, TRANSACTIONS};
+use broker_core::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
 use millrace_proto::v1;
 use tracing::{debug, warn};
 
@@ -23,7 +23,7 @@ pub fn ask_for<'a>(call: &Call, names: impl IntoIterator<Item = &'a str>) {
 }
 
 /// Asks for the topic of a kind of coordinators. It is this broker that needs it, whatever the client may do.
-pub fn ask_for_internal(call: &Call, kind: Kind) {
+pub fn ask_for_internal(call: &Call, kind: CoordinatorType) {
     ask(call, None, [kind.topic()]);
 }
 
@@ -54,8 +54,8 @@ fn as_it_is_made(node: &Node, name: &str) -> v1::NewTopic {
     let explicitly = |key: &str, value: i32| node.config.raw_value(key).map(|_| value);
     let topics = &node.settings.topics;
     match name {
-        OFFSETS => coordinator::internal_topic(&node.config, Kind::Groups),
-        TRANSACTIONS => coordinator::internal_topic(&node.config, Kind::Transactions),
+        GROUP_METADATA_TOPIC => coordinator::internal_topic(&node.config, CoordinatorType::Groups),
+        TRANSACTION_STATE_TOPIC => coordinator::internal_topic(&node.config, CoordinatorType::Transactions),
         name => v1::NewTopic {
             name: name.to_owned(),
             partitions: explicitly(
@@ -81,15 +81,15 @@ fn tell(node: &Node, asked: &[String], reply: &v1::CreateTopicsReply) {
         return;
     };
     let topics = few(&names);
-    match Kind::ALL
+    match CoordinatorType::ALL
         .into_iter()
         .find(|kind| names.iter().any(|name| name == kind.topic()))
     {
-        Some(Kind::Transactions) => warn!(%topics, %why, times,
+        Some(CoordinatorType::Transactions) => warn!(%topics, %why, times,
             "transactions are not served: the topic of their states cannot be made. Start as many brokers as \
              transaction.state.log.replication.factor says, or set it and transaction.state.log.min.isr to how many there are \
              and restart the brokers"),
-        Some(Kind::Groups) => warn!(%topics, %why, times,
+        Some(CoordinatorType::Groups) => warn!(%topics, %why, times,
             "consumer groups are not served: the topic of their offsets cannot be made. Start as many brokers as \
              offsets.topic.replication.factor says, or set it to how many there are and restart the brokers"),
         None => warn!(%topics, %why, times, "topics that a client named were refused"),
@@ -132,14 +132,14 @@ mod tests {
                 ..Default::default()
             };
             let topic = v1::NewTopicResult {
-                name: OFFSETS.to_owned(),
+                name: GROUP_METADATA_TOPIC.to_owned(),
                 result: Some(v1::new_topic_result::Result::Refused(refusal)),
             };
             let reply = v1::CreateTopicsReply {
                 topics: vec![topic],
                 ..Default::default()
             };
-            refused_of(&[OFFSETS.to_owned()], &reply).is_some()
+            refused_of(&[GROUP_METADATA_TOPIC.to_owned()], &reply).is_some()
         };
         assert!(!refused(v1::RefusalKind::TopicExists));
         assert!(refused(v1::RefusalKind::InvalidReplicationFactor));

@@ -1,7 +1,7 @@
 //! AddOffsetsToTxn (T-22): the group's partition of `__consumer_offsets` is added like any other.
 
-use broker_core::coordinator::{self, Kind, OFFSETS};
-use broker_core::transaction::{Add, Adding, Request, Version};
+use broker_core::coordinator::{self, CoordinatorType, GROUP_METADATA_TOPIC};
+use broker_core::transaction::{AddMode, AddPartitions, Request, TransactionVersion};
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
@@ -24,10 +24,10 @@ async fn add(call: &Call, request: &AddOffsetsToTxnRequest) -> Result<(), ErrorC
     if !call.may(Operation::Read, ResourceType::Group, &request.group_id) {
         return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
-    let add = Add {
+    let add = AddPartitions {
         producer: transaction::producer(request.producer_id, request.producer_epoch),
-        partitions: vec![(OFFSETS.into(), partition_of(call, &request.group_id))],
-        adding: Adding::Adds(Version::Zero),
+        partitions: vec![(GROUP_METADATA_TOPIC.into(), partition_of(call, &request.group_id))],
+        mode: AddMode::Add(TransactionVersion::Zero),
     };
     let id = request.transactional_id.as_str().into();
     verify::ask_here(&call.node, &call.image, id, |id| Request::Add(id, add))
@@ -39,9 +39,9 @@ async fn add(call: &Call, request: &AddOffsetsToTxnRequest) -> Result<(), ErrorC
 fn partition_of(call: &Call, group: &str) -> i32 {
     let planned = || {
         let count = i32::try_from(call.node.config.integer("offsets.topic.num.partitions")).ok()?;
-        coordinator::partition_of(group, count)
+        coordinator::partition_for(group, count)
     };
-    let place = coordinator::place_of(&call.image, Kind::Groups, group);
+    let place = coordinator::coordinator_partition(&call.image, CoordinatorType::Groups, group);
     place
         .map(|(place, _)| place.index.0)
         .or_else(planned)

@@ -2,7 +2,7 @@
 //!
 //! Must not: add some of the partitions where others are refused.
 
-use broker_core::transaction::{Add, Adding, Version};
+use broker_core::transaction::{AddMode, AddPartitions, TransactionVersion};
 use futures::future::join_all;
 use metadata::access::Operation;
 use wire::ErrorCode;
@@ -59,15 +59,15 @@ async fn one(call: &Call, asked: &AddPartitionsToTxnTransaction) -> AddPartition
         checked.into_iter().map(code).collect()
     } else {
         let topics = asked.topics.iter();
-        let add = Add {
+        let add = AddPartitions {
             producer: transaction::producer(asked.producer_id, asked.producer_epoch),
             partitions: topics
                 .flat_map(|topic| convert::of_topic(&topic.name, &topic.partitions))
                 .collect(),
-            adding: match (asked.verify_only, OF_BROKERS <= call.version.0) {
-                (true, _) => Adding::VerifiesOnly,
-                (false, true) => Adding::Adds(Version::Two),
-                (false, false) => Adding::Adds(Version::Zero),
+            mode: match (asked.verify_only, OF_BROKERS <= call.version.0) {
+                (true, _) => AddMode::VerifyOnly,
+                (false, true) => AddMode::Add(TransactionVersion::Two),
+                (false, false) => AddMode::Add(TransactionVersion::Zero),
             },
         };
         verify::add_here(

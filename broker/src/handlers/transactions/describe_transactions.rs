@@ -2,7 +2,7 @@
 //!
 //! Must not: name a topic that the client may not see.
 
-use broker_core::transaction::{Answer, Request};
+use broker_core::transaction::{Request, TxnResponse};
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::describe_transactions::{
@@ -26,7 +26,8 @@ pub async fn answer(call: Call, request: DescribeTransactionsRequest) -> Describ
 }
 
 async fn one(call: &Call, id: &str) -> Result<TransactionState, ErrorCode> {
-    let Answer::Described(held) = transaction::ask(call, Operation::Describe, id, Request::Describe).await?
+    let TxnResponse::Description(held) =
+        transaction::ask(call, Operation::Describe, id, Request::Describe).await?
     else {
         return Err(errors::CRASHED);
     };

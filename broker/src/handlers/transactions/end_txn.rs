@@ -1,6 +1,6 @@
 //! EndTxn (T-24 to T-26): answered when the decision is committed; the markers follow.
 
-use broker_core::transaction::{Decision, End, Request, Version};
+use broker_core::transaction::{EndTxn, Request, TransactionVersion, TxnResult};
 use metadata::access::Operation;
 use wire::ErrorCode;
 use wire::messages::end_txn::{EndTxnRequest, EndTxnResponse};
@@ -15,13 +15,13 @@ const BUMPS: i16 = 5;
 
 /// Answers the request.
 pub async fn answer(call: Call, request: EndTxnRequest) -> EndTxnResponse {
-    let end = End {
+    let end = EndTxn {
         producer: transaction::producer(request.producer_id, request.producer_epoch),
-        decision: Decision::of(request.committed),
+        txn_result: TxnResult::from_committed(request.committed),
         version: if BUMPS <= call.version.0 {
-            Version::Two
+            TransactionVersion::Two
         } else {
-            Version::Zero
+            TransactionVersion::Zero
         },
     };
     let ended = transaction::ask(&call, Operation::Write, &request.transactional_id, |id| {

@@ -3,7 +3,7 @@
 //!
 //! Must not: hand an id to a producer that asked for a transaction.
 
-use broker_core::transaction::{Init, Producer, Request, Timeout};
+use broker_core::transaction::{InitProducerId, ProducerIdAndEpoch, Request, TxnTimeout};
 use metadata::access::Operation;
 use wire::ErrorCode;
 use wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
@@ -31,7 +31,7 @@ pub async fn answer(call: Call, request: InitProducerIdRequest) -> InitProducerI
     }
 }
 
-fn idempotent(call: &Call, request: &InitProducerIdRequest) -> Result<Producer, ErrorCode> {
+fn idempotent(call: &Call, request: &InitProducerIdRequest) -> Result<ProducerIdAndEpoch, ErrorCode> {
     if !call.may_write_idempotently() {
         return Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
@@ -41,33 +41,33 @@ fn idempotent(call: &Call, request: &InitProducerIdRequest) -> Result<Producer, 
         .producer_ids
         .take()
         .map_err(|_| ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)?;
-    Ok(Producer { id, epoch: 0 })
+    Ok(ProducerIdAndEpoch { id, epoch: 0 })
 }
 
 async fn transactional(
     call: &Call,
     id: &str,
     request: &InitProducerIdRequest,
-) -> Result<Producer, ErrorCode> {
+) -> Result<ProducerIdAndEpoch, ErrorCode> {
     transaction::check_right(call, Operation::Write, id)?;
-    let mut timeout = Timeout::After(request.transaction_timeout_ms);
+    let mut timeout = TxnTimeout::After(request.transaction_timeout_ms);
     if request.enable2_pc {
         transaction::check_right(call, Operation::TwoPhaseCommit, id)?;
         if !call.node.config.boolean("transaction.two.phase.commit.enable") {
             return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
         }
-        timeout = Timeout::Never;
+        timeout = TxnTimeout::Never;
     }
     let expected = expected(request)?;
     if request.keep_prepared_txn {
         return Err(ErrorCode::UNSUPPORTED_VERSION);
     }
-    let init = |id| Request::Init(id, Init { timeout, expected });
+    let init = |id| Request::Init(id, InitProducerId { timeout, expected });
     transaction::named(verify::ask_here(&call.node, &call.image, id.into(), init).await?)
 }
 
 /// Who the producer takes itself to be: it names both its id and its epoch, or neither.
-fn expected(request: &InitProducerIdRequest) -> Result<Option<Producer>, ErrorCode> {
+fn expected(request: &InitProducerIdRequest) -> Result<Option<ProducerIdAndEpoch>, ErrorCode> {
     match (request.producer_id, request.producer_epoch) {
         (-1, -1) => Ok(None),
         (-1, _) | (_, -1) => Err(ErrorCode::INVALID_REQUEST),

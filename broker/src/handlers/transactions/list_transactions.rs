@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use broker_core::coordinator::{Kind, Reply};
-use broker_core::transaction::{Answer, Listed, State};
+use broker_core::coordinator::{CoordinatorType, Reply};
+use broker_core::transaction::{TransactionListing, TxnResponse, TxnState};
 use metadata::access::{Operation, ResourceType};
 use regex::Regex;
 use wire::ErrorCode;
@@ -27,7 +27,7 @@ pub async fn answer(call: Call, request: ListTransactionsRequest) -> ListTransac
     let listing = call
         .node
         .coordinators
-        .list(&call.image, call.node.id, Kind::Transactions)
+        .list(&call.image, call.node.id, CoordinatorType::Transactions)
         .await;
     if let Some(why) = listing.unanswered {
         return refusal(errors::of_unanswered(why));
@@ -35,7 +35,7 @@ pub async fn answer(call: Call, request: ListTransactionsRequest) -> ListTransac
     let states: BTreeSet<&str> = request.state_filters.iter().map(String::as_str).collect();
     let producers: BTreeSet<i64> = request.producer_id_filters.iter().copied().collect();
     let now_ms = call.node.clock.wall().0;
-    let is_wanted = |listed: &Listed| {
+    let is_wanted = |listed: &TransactionListing| {
         let age_ms = now_ms.saturating_sub(listed.started_ms.unwrap_or(-1));
         (states.is_empty() || states.contains(listed.state.name()))
             && (producers.is_empty() || producers.contains(&listed.producer_id.0))
@@ -49,13 +49,13 @@ pub async fn answer(call: Call, request: ListTransactionsRequest) -> ListTransac
                 listed.id.as_str(),
             )
     };
-    let shown = |listed: Listed| TransactionState {
+    let shown = |listed: TransactionListing| TransactionState {
         transactional_id: listed.id.as_str().to_owned(),
         producer_id: listed.producer_id.0,
         transaction_state: listed.state.name().to_owned(),
     };
     let is_known =
-        |name: &str| PASSING_STATES.contains(&name) || State::ALL.iter().any(|state| state.name() == name);
+        |name: &str| PASSING_STATES.contains(&name) || TxnState::ALL.iter().any(|state| state.name() == name);
     ListTransactionsResponse {
         unknown_state_filters: states
             .iter()
@@ -86,9 +86,9 @@ fn whole(pattern: Option<&str>) -> Result<Option<Regex>, regex::Error> {
         .transpose()
 }
 
-fn listed(reply: Reply) -> Vec<Listed> {
+fn listed(reply: Reply) -> Vec<TransactionListing> {
     match reply {
-        Reply::Transaction(Ok(Answer::Listed(all))) => all,
+        Reply::Transaction(Ok(TxnResponse::Listing(all))) => all,
         _ => Vec::new(),
     }
 }

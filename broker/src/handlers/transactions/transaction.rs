@@ -2,7 +2,7 @@
 //!
 //! Must not: differ by API; what does is in the handler.
 
-use broker_core::transaction::{Answer, Producer, Request, TransactionalId};
+use broker_core::transaction::{ProducerIdAndEpoch, Request, TransactionalId, TxnResponse};
 use ids::ProducerId;
 use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
@@ -20,7 +20,7 @@ pub async fn ask(
     operation: Operation,
     id: &str,
     request: impl FnOnce(TransactionalId) -> Request,
-) -> Result<Answer, ErrorCode> {
+) -> Result<TxnResponse, ErrorCode> {
     check_right(call, operation, id)?;
     verify::ask_here(&call.node, &call.image, id.into(), request).await
 }
@@ -37,18 +37,18 @@ pub fn check_right(call: &Call, operation: Operation, id: &str) -> Result<(), Er
 }
 
 /// A producer as requests name it.
-pub fn producer(id: i64, epoch: i16) -> Producer {
+pub fn producer(id: i64, epoch: i16) -> ProducerIdAndEpoch {
     let id = ProducerId(id);
-    Producer { id, epoch }
+    ProducerIdAndEpoch { id, epoch }
 }
 
 /// The producer that an answer names.
 ///
 /// # Errors
 /// It is another answer: a defect of ours.
-pub fn named(answer: Answer) -> Result<Producer, ErrorCode> {
+pub fn named(answer: TxnResponse) -> Result<ProducerIdAndEpoch, ErrorCode> {
     match answer {
-        Answer::Producer(producer) => Ok(producer),
+        TxnResponse::Producer(producer) => Ok(producer),
         _ => Err(errors::CRASHED),
     }
 }

@@ -1,6 +1,6 @@
 //! WriteTxnMarkers (T-28): a coordinator's, or an operator's who ends a transaction that hangs.
 
-use broker_core::transaction::{Decision, Marker, Version};
+use broker_core::transaction::{TransactionVersion, TxnMarker, TxnResult};
 use futures::future::join_all;
 use ids::LeaderEpoch;
 use metadata::access::Operation;
@@ -27,11 +27,11 @@ pub async fn answer(call: Call, request: WriteTxnMarkersRequest) -> WriteTxnMark
 }
 
 async fn one(call: &Call, asked: &WritableTxnMarker) -> WritableTxnMarkerResult {
-    let marker = Marker {
+    let marker = TxnMarker {
         producer: transaction::producer(asked.producer_id, asked.producer_epoch),
-        decision: Decision::of(asked.transaction_result),
+        txn_result: TxnResult::from_committed(asked.transaction_result),
         coordinator_epoch: LeaderEpoch(asked.coordinator_epoch),
-        version: Version::of(asked.transaction_version.into()),
+        version: TransactionVersion::from_level(asked.transaction_version.into()),
     };
     let topics = asked.topics.iter();
     let partitions: Vec<_> = topics

@@ -1,12 +1,12 @@
 //! What a broker notes in its log directories beside the logs: the checkpoints, and the mark of an orderly stop (L-23, L-24).
 //!
-//! Must not: decide which mark that is; [`CleanStop::of`] does.
+//! Must not: decide which mark that is; [`CleanShutdownMarker::for_shutdown`] does.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use broker_core::lifecycle::CleanStop;
+use broker_core::lifecycle::CleanShutdownMarker;
 use ids::Offset;
 use partition_log::{CleanShutdown, LogDir, LogFault, TopicPartition};
 
@@ -30,8 +30,8 @@ pub enum Loading {
 
 impl Dirs {
     /// The mark that an orderly stop left in all of them (R1.15); nothing if one lacks it or has another.
-    pub fn clean_stop(&self) -> Option<CleanStop> {
-        let marks: Option<Vec<CleanStop>> = self
+    pub fn clean_stop(&self) -> Option<CleanShutdownMarker> {
+        let marks: Option<Vec<CleanShutdownMarker>> = self
             .dirs
             .iter()
             .map(|dir| {
@@ -182,7 +182,7 @@ impl Dirs {
     fn unopened(&self) -> BTreeMap<TopicPartition, DirIndex> {
         let owners = self.owners.lock();
         let placed = self.placed.lock();
-        let unopened = placed.iter().filter(|(name, _)| !owners.is_used(name));
+        let unopened = placed.iter().filter(|(name, _)| !owners.contains(name));
         unopened.map(|(name, dir)| (name.clone(), *dir)).collect()
     }
 
@@ -249,7 +249,7 @@ impl Dirs {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn mark_clean(&self, stop: &CleanStop, loading: Loading) -> Result<(), LogFault> {
+    pub fn mark_clean(&self, stop: &CleanShutdownMarker, loading: Loading) -> Result<(), LogFault> {
         let (failed, missing) = (self.failed(), self.missing.lock().clone());
         let unopened = self.unopened();
         let mark = match self.misplaced.lock().is_empty() {

@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-use broker_core::names::{self, Lies, Names};
+use broker_core::names::{self, ExistingLog, LogOwners};
 use ids::{DirectoryId, Offset, PartitionId, PartitionIndex, TopicId};
 use partition_log::{Log, LogConfig, LogDir, LogFault, OpenReport, TopicPartition};
 use tracing::{debug, warn};
@@ -38,11 +38,11 @@ impl Dirs {
         now: host::WallMs,
     ) -> Result<(Log, DirIndex, OpenReport), LogFault> {
         let mut owners = self.owners.lock();
-        if !owners.is_used(partition) {
+        if !owners.contains(partition) {
             self.take_over_copy(partition, topic, assigned)?;
         }
         let known = self.placed.lock().get(partition).copied();
-        if owners.is_taken_from(partition, topic) {
+        if owners.is_owned_by_other(partition, topic) {
             // The next start removes the files.
             self.take_name(partition, LogDir::delete_partition)?;
         } else if let Some(dir) = known {
@@ -65,9 +65,9 @@ impl Dirs {
             self.tell(partition, &report);
             owners = self.owners.lock();
             let found = log.topic_id();
-            match names::lies_there(found, log.log_end() == Offset::ZERO, topic) {
-                Lies::Own => {
-                    owners.opened(partition.clone(), topic);
+            match names::classify_existing_log(found, log.log_end() == Offset::ZERO, topic) {
+                ExistingLog::SameTopic => {
+                    owners.claim(partition.clone(), topic);
                     // What is appended to a log that lost its tail is not durable yet. Where a full disk has no room to
                     // write that down, whoever appends owes it.
                     match self.lower_recovery_point(partition, dir, log.recovery_point()) {
@@ -80,13 +80,13 @@ impl Dirs {
                     }
                     return Ok((log, dir, report));
                 }
-                Lies::Bare => {
+                ExistingLog::Uninitialized => {
                     drop(log);
                     if let Some((dir, path)) = self.take_name(partition, LogDir::delete_partition)? {
                         self.remove(dir, &path)?;
                     }
                 }
-                Lies::Other => {
+                ExistingLog::OtherTopic => {
                     drop(log);
                     warn!(%partition, %topic, "a log of another topic is set aside");
                     self.take_name(partition, LogDir::rename_to_stray)?;
@@ -98,7 +98,7 @@ impl Dirs {
 
     fn create_log(
         &self,
-        owners: &mut Names<TopicPartition>,
+        owners: &mut LogOwners<TopicPartition>,
         partition: &TopicPartition,
         topic: TopicId,
         assigned: DirectoryId,
@@ -114,7 +114,7 @@ impl Dirs {
         let path = self.dirs[dir.0].log_dir.lock().partition_path(partition);
         let log = Log::create(&self.host, &path, config, topic, now)?;
         self.placed.lock().insert(partition.clone(), dir);
-        owners.opened(partition.clone(), topic);
+        owners.claim(partition.clone(), topic);
         Ok((log, dir, OpenReport::default()))
     }
 
@@ -164,7 +164,7 @@ impl Dirs {
         topic: TopicId,
     ) -> Result<Option<(DirIndex, PathBuf)>, LogFault> {
         let mut owners = self.owners.lock();
-        if !owners.give_up(partition, topic) {
+        if !owners.release(partition, topic) {
             return Ok(None);
         }
         let taken = self.take_name(partition, LogDir::delete_partition)?;
@@ -175,7 +175,7 @@ impl Dirs {
 
     /// Whether the name is this topic's: no later topic has taken it.
     pub fn has_name(&self, partition: &TopicPartition, topic: TopicId) -> bool {
-        self.owners.lock().has(partition, topic)
+        self.owners.lock().is_owned_by(partition, topic)
     }
 
     /// Does something to the files of a log if the name is this topic's; no later topic takes it meanwhile.
@@ -186,7 +186,7 @@ impl Dirs {
         act: impl FnOnce() -> T,
     ) -> Option<T> {
         let owners = self.owners.lock();
-        owners.has(partition, topic).then(act)
+        owners.is_owned_by(partition, topic).then(act)
     }
 
     /// Sets aside what the cluster does not know here (L-22).

@@ -33,7 +33,7 @@ impl Dirs {
         copy: &PartitionDir,
     ) -> Result<PathBuf, LogFault> {
         let owners = self.owners.lock();
-        if self.has_failed(to) || !owners.has(&copy.partition, id.topic) {
+        if self.has_failed(to) || !owners.is_owned_by(&copy.partition, id.topic) {
             return Err(self.offline(to));
         }
         // Two directories are locked only here, behind the names.

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use broker_core::fetch::Wake;
+use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogEnd;
 use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
 use ids::LeaderEpoch;
@@ -111,8 +111,10 @@ impl Owned {
     fn admits(&self, batch: &Batch, wish: Wish) -> Result<LeaderEpoch, ProduceRefusal> {
         let is_repeated = || wish.origin == AppendOrigin::Client && self.log.is_duplicate(batch);
         match wish.under {
-            Some(under) => self.replica.admits_under(under, wish.acks, is_repeated),
-            None => self.replica.admits(wish.acks, is_repeated),
+            Some(under) => self
+                .replica
+                .validate_append_in_epoch(under, wish.acks, is_repeated),
+            None => self.replica.validate_append(wish.acks, is_repeated),
         }
     }
 
@@ -162,7 +164,7 @@ impl Owned {
             self.grew(shared, waits, appended);
             let effects = match appended.outcome {
                 AppendOutcome::Written => self.replica.await_replication(waiter, end),
-                AppendOutcome::Duplicate => self.replica.await_replication_again(waiter, end),
+                AppendOutcome::Duplicate => self.replica.await_duplicate_replication(waiter, end),
             };
             self.carry_out(shared, waits, effects);
         } else {
@@ -177,8 +179,8 @@ impl Owned {
             return;
         }
         let end = LogEnd(appended.last_offset.next());
-        let effects = self.replica.appended(end, shared.now());
+        let effects = self.replica.on_appended(end, shared.now());
         self.carry_out(shared, waits, effects);
-        self.hosted.waits.wake(Wake::Appended);
+        self.hosted.waits.wake(WakeReason::Appended);
     }
 }

@@ -4,8 +4,8 @@
 
 use std::sync::atomic::Ordering;
 
-use broker_core::fetch::Wake;
-use broker_core::fetcher::Outcome;
+use broker_core::fetch::WakeReason;
+use broker_core::fetcher::LogWriteOutcome;
 use broker_core::offsets::{HighWatermark, LogEnd};
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset};
@@ -20,7 +20,7 @@ use super::Owned;
 impl Owned {
     /// This broker fetched from the leader.
     pub fn fetched(&mut self, shared: &Shared, waits: &mut Waits, part: FetchedPart) {
-        if self.replica.follows(part.leader_epoch).is_err() {
+        if self.replica.check_follower_epoch(part.leader_epoch).is_err() {
             part.nobody_is_here();
             return;
         }
@@ -33,8 +33,8 @@ impl Owned {
             .unwrap_or_else(|fault| {
                 self.faulted(shared, waits, "following failed", &fault);
                 match fault.is_retriable() {
-                    true => Outcome::NoRoom,
-                    false => Outcome::Failed,
+                    true => LogWriteOutcome::DiskFull,
+                    false => LogWriteOutcome::Failed,
                 }
             });
         // Whoever fetched may have been told to stop meanwhile.
@@ -47,7 +47,7 @@ impl Owned {
         waits: &mut Waits,
         work: Work,
         leader_epoch: LeaderEpoch,
-    ) -> Result<Outcome, LogFault> {
+    ) -> Result<LogWriteOutcome, LogFault> {
         // The leader takes whatever it is asked for next as a sign that the rest is safe here.
         self.settle_sync(shared)?;
         match work {
@@ -58,45 +58,45 @@ impl Owned {
                 log_start,
             } => {
                 if self.log.log_end() != from {
-                    return Ok(Outcome::LogMoved(self.local_log()));
+                    return Ok(LogWriteOutcome::OffsetMismatch(self.local_log()));
                 }
                 if !batches.is_empty() {
                     match self.append_fetched(shared, &batches, leader_epoch) {
                         Ok(appended) => {
                             self.hosted.traffic.replicated_in(u64::from(appended.size_bytes));
                             let end = LogEnd(appended.log_end);
-                            let effects = self.replica.appended(end, shared.now());
+                            let effects = self.replica.on_appended(end, shared.now());
                             self.carry_out(shared, waits, effects);
                             self.write_back(shared);
                             self.sync_as_needed(appended.sync, shared)?;
                         }
                         Err(AppendError::Rejected(refusal)) => {
                             warn!(partition = %self.hosted.name, %refusal, "fetched batches do not fit");
-                            return Ok(Outcome::Refused);
+                            return Ok(LogWriteOutcome::CorruptRecords);
                         }
                         Err(AppendError::Fault(fault)) => {
                             // An empty log may have begun anew, at an offset before its end.
-                            self.replica.truncated(LogEnd(self.log.log_end()));
+                            self.replica.on_truncated(LogEnd(self.log.log_end()));
                             return Err(fault);
                         }
                     }
                 }
                 self.publish_lag(watermark);
-                let effects = self.replica.leader_said(watermark, log_start);
+                let effects = self.replica.apply_leader_offsets(watermark, log_start);
                 self.carry_out(shared, waits, effects);
             }
             Work::Truncate(end) => self.truncate(shared, end)?,
             Work::Restart(start) => {
                 self.note_cut(shared, start.0)?;
                 let cut = self.log.truncate_fully_and_start_at(start.0);
-                self.replica.wiped(start);
+                self.replica.on_truncated_fully(start);
                 self.sync_as_needed(cut?, shared)?;
                 info!(partition = %self.hosted.name, log_start = start.0.0, "begun anew at the leader's log start");
                 self.publish_watermark(self.watermark());
-                self.hosted.waits.wake(Wake::RoleChanged);
+                self.hosted.waits.wake(WakeReason::RoleChanged);
             }
         }
-        Ok(Outcome::Done(self.local_log()))
+        Ok(LogWriteOutcome::Done(self.local_log()))
     }
 
     fn truncate(&mut self, shared: &Shared, end: Offset) -> Result<(), LogFault> {
@@ -105,7 +105,7 @@ impl Owned {
         let cut = self.log.truncate_to(end);
         // However far that came, the replica knows where the log ends.
         let held = self.log.log_end();
-        self.replica.truncated(LogEnd(held));
+        self.replica.on_truncated(LogEnd(held));
         if let Ok(records @ 1..) = u64::try_from(committed - held.0) {
             shared.metrics.committed_cut.inc_by(records);
             warn!(partition = %self.hosted.name, records, from = held.0, "committed records are cut off: an unclean election has given them up");
@@ -116,7 +116,7 @@ impl Owned {
         self.sync_as_needed(sync, shared)?;
         info!(partition = %self.hosted.name, log_end = held.0, "truncated to the leader's history");
         self.publish_watermark(self.watermark());
-        self.hosted.waits.wake(Wake::RoleChanged);
+        self.hosted.waits.wake(WakeReason::RoleChanged);
         Ok(())
     }
 

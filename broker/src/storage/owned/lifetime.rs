@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use arc_swap::ArcSwap;
-use broker_core::replica::{Assignment, Replica};
+use broker_core::replica::{Replica, ReplicaAssignment};
 use ids::{DirectoryId, PartitionId};
 use partition_log::{Log, LogFault, SyncJob, SyncReceipt, TopicPartition};
 use tracing::{info, warn};
@@ -38,7 +38,7 @@ impl Owned {
         shared: &Shared,
         waits: &mut Waits,
         lane: &LaneHandle,
-        assignment: Assignment,
+        assignment: ReplicaAssignment,
         configs: &mut LogConfigs<'_>,
     ) -> Result<Owned, Unopened> {
         let id = assignment.partition;
@@ -55,7 +55,7 @@ impl Owned {
         let (log, dir, report) = opened.map_err(|fault| unopened(shared, id, (&name, assigned), &fault))?;
         let now = shared.now();
         let facts = convert::facts(log.bounds());
-        let (replica, effects) = Replica::opened(assignment, facts, shared.lag_max, now);
+        let (replica, effects) = Replica::open(assignment, facts, shared.lag_max, now);
         let traffic = shared.metrics.traffic.of(id.topic, &name.topic);
         let hosted = Arc::new(Hosted {
             id,
@@ -94,7 +94,7 @@ impl Owned {
             put_away_at: ids::Offset::ZERO,
             oldest_open: None,
         };
-        owned.publish_watermark(facts.watermark);
+        owned.publish_watermark(facts.high_watermark);
         owned.carry_out(shared, waits, effects);
         // Thousands may be opened in one go, and few of them are written to at once.
         owned.save_recovery(shared, waits, &report);
@@ -107,7 +107,7 @@ impl Owned {
         shared.partitions.remove(self.hosted.id);
         let offline = Replica::offline(self.replica.assignment().clone(), shared.lag_max);
         let ended = std::mem::replace(&mut self.replica, offline);
-        let effects = ended.removed();
+        let effects = ended.remove();
         self.carry_out(shared, waits, effects);
         let delay = self.log.config().file_delete_delay;
         drop(self.log);
@@ -195,7 +195,7 @@ fn unopened(
 }
 
 /// The directory that the image assigns to this replica.
-pub(super) fn directory_of(assignment: &Assignment) -> DirectoryId {
+pub(super) fn directory_of(assignment: &ReplicaAssignment) -> DirectoryId {
     let directory = assignment.state.directory_on(assignment.me);
     directory.unwrap_or(DirectoryId::UNASSIGNED)
 }

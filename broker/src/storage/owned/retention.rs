@@ -23,7 +23,7 @@ impl Owned {
     ) -> Result<Deletion, DeletionFailure> {
         let start = self
             .replica
-            .admits_deletion(before)
+            .validate_delete_records(before)
             .map_err(DeletionFailure::Refused)?;
         if self.log.config().cleanup == CleanupPolicy::Compact {
             return Err(DeletionFailure::NotByPolicy);
@@ -33,12 +33,12 @@ impl Owned {
             return Err(DeletionFailure::Fault);
         }
         info!(partition = %self.hosted.name, log_start = start.0.0, "records deleted");
-        let moved = self.replica.log_start_moved(start);
+        let moved = self.replica.on_log_start_moved(start);
         self.carry_out(shared, waits, moved);
         let waiter = shared.waiter();
         let (sender, outcome) = oneshot::channel();
         waits.insert(waiter, Told::Deleter(sender));
-        let effects = self.replica.await_deletion(waiter, start);
+        let effects = self.replica.await_low_watermark(waiter, start);
         self.carry_out(shared, waits, effects);
         if shared.dirs.is_any_full() {
             // Whoever deletes now does it for the room.
@@ -63,7 +63,7 @@ impl Owned {
             Ok(deleted) if deleted.is_empty() => {}
             Ok(deleted) => {
                 let start = LogStart(self.log.log_start());
-                let moved = self.replica.log_start_moved(start);
+                let moved = self.replica.on_log_start_moved(start);
                 self.carry_out(shared, waits, moved);
                 info!(partition = %self.hosted.name, segments = deleted.len(), log_start = self.log.log_start().0,
                     "old segments go");

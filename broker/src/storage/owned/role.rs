@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use broker_core::produce::WaiterId;
-use broker_core::replica::{Assignment, FollowerFetch, IsrAnswer};
+use broker_core::replica::{AlterPartitionResult, FollowerFetch, ReplicaAssignment};
 use ids::{BrokerId, Moment};
 use partition_log::Log;
 
@@ -25,7 +25,7 @@ impl Owned {
         &mut self,
         shared: &Shared,
         waits: &mut Waits,
-        assignment: Assignment,
+        assignment: ReplicaAssignment,
         configs: &mut LogConfigs<'_>,
     ) {
         if self.awaits_sync() || self.owes_sync {
@@ -37,7 +37,7 @@ impl Owned {
         shared
             .dirs
             .placed_well(self.hosted.id, self.dir, directory_of(&assignment));
-        let effects = self.replica.assigned(assignment, shared.now());
+        let effects = self.replica.apply_assignment(assignment, shared.now());
         self.carry_out(shared, waits, effects);
         self.publish_role();
     }
@@ -56,20 +56,20 @@ impl Owned {
         fetch: FollowerFetch,
     ) {
         // What makes a fetch not count was told to the follower when it was read; here it may only have changed since.
-        if let Ok(effects) = self.replica.follower_fetched(follower, fetch) {
+        if let Ok(effects) = self.replica.on_follower_fetch(follower, fetch) {
             self.carry_out(shared, waits, effects);
         }
     }
 
     /// The controller answered.
-    pub fn isr_answered(&mut self, shared: &Shared, waits: &mut Waits, answer: IsrAnswer) {
-        let effects = self.replica.isr_answered(answer, shared.now());
+    pub fn isr_answered(&mut self, shared: &Shared, waits: &mut Waits, answer: AlterPartitionResult) {
+        let effects = self.replica.on_alter_partition_response(answer, shared.now());
         self.carry_out(shared, waits, effects);
     }
 
     /// Nobody waits for this any more.
     pub fn forget(&mut self, waiter: WaiterId) {
-        self.replica.forget(waiter);
+        self.replica.cancel_waiter(waiter);
     }
 
     /// A directory failed: what lies there is neither served nor fetched for any more, whether or not the disk would still

@@ -17,7 +17,7 @@ impl Owned {
         entrant: TxnProducer,
         reply: oneshot::Sender<VerificationStatus>,
     ) {
-        if let Ok(under) = self.replica.admits(Acks::Leader, || false) {
+        if let Ok(under) = self.replica.validate_append(Acks::Leader, || false) {
             // Whoever asked may have gone.
             let _ = reply.send(self.log.start_verification(entrant, under, shared.wall()));
         }

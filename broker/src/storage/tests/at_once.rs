@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 
-use broker_core::fetcher::Outcome;
-use broker_core::lanes::Action;
+use broker_core::fetcher::LogWriteOutcome;
+use broker_core::lanes::ReplicaChange;
 use broker_core::offsets::{HighWatermark, LogStart};
 use bytes::Bytes;
 use host::SimDisk;
@@ -18,7 +18,7 @@ use super::super::testing::{EPOCH, Follower, ORDERS, batch, image};
 
 const NEVER: &str = "9223372036854775807";
 
-fn fetched(from: i64, batches: Bytes) -> (Event, oneshot::Receiver<Outcome>) {
+fn fetched(from: i64, batches: Bytes) -> (Event, oneshot::Receiver<LogWriteOutcome>) {
     let (done, outcome) = oneshot::channel();
     let work = Work::Append {
         from: Offset(from),
@@ -37,7 +37,7 @@ fn fetched(from: i64, batches: Bytes) -> (Event, oneshot::Receiver<Outcome>) {
 
 fn following(flush_messages: &str) -> Follower {
     let follower = Follower::on(SimDisk::new());
-    follower.told(&image(flush_messages), Action::Create);
+    follower.told(&image(flush_messages), ReplicaChange::Create);
     follower
 }
 
@@ -47,7 +47,7 @@ fn is_taken_at_once(follower: &Follower, from: i64, batches: Bytes) -> bool {
     let left = follower.lane.visited().unwrap().lock().take_at_once(event);
     let is_taken = left.is_none();
     left.into_iter().for_each(|event| follower.lane.send(event));
-    assert!(matches!(outcome.blocking_recv(), Ok(Outcome::Done(_))));
+    assert!(matches!(outcome.blocking_recv(), Ok(LogWriteOutcome::Done(_))));
     is_taken
 }
 

@@ -1,10 +1,10 @@
 //! A sync that fails takes its log directory offline, as any other failure of a disk does. The process goes on: it may have
 //! other directories.
 
-use broker_core::fetcher::Outcome;
-use broker_core::lanes::Action;
+use broker_core::fetcher::LogWriteOutcome;
+use broker_core::lanes::ReplicaChange;
 use broker_core::offsets::{HighWatermark, LogStart};
-use broker_core::replica::Serving;
+use broker_core::replica::ServingState;
 use host::SyncFault;
 use ids::Offset;
 
@@ -24,16 +24,16 @@ fn a_failed_sync_takes_the_directory_offline_and_ends_no_process() {
         log_start: LogStart(Offset(0)),
     });
 
-    assert!(matches!(outcome, Outcome::Failed), "{outcome:?}");
+    assert!(matches!(outcome, LogWriteOutcome::Failed), "{outcome:?}");
     assert!(follower.dirs.has_failed(DirIndex(0)));
-    assert_eq!(follower.serving(), Some(Serving::Offline));
+    assert_eq!(follower.serving(), Some(ServingState::Offline));
 }
 
 /// The disk failed while the broker was asked to stop.
 #[test]
 fn a_directory_is_not_marked_clean_when_a_log_could_not_be_synced() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), Action::Refresh);
+    follower.told(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 3, b'a');
     follower.disk.fail_next_sync(SyncFault::Fails);
 

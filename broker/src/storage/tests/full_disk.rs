@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use broker_core::lanes::Action;
+use broker_core::lanes::ReplicaChange;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
-use broker_core::replica::Serving;
+use broker_core::replica::ServingState;
 use host::{Disk, OpenMode, SimDisk};
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch};
 use metadata::image::Image;
@@ -43,12 +43,12 @@ fn a_broker_begins_to_lead_on_a_full_disk() {
     follower.append(0, 3, b'a');
     follower.disk.set_capacity(Some(0));
 
-    follower.told(&led_by_me(), Action::Lead);
+    follower.told(&led_by_me(), ReplicaChange::MakeLeader);
 
     assert!(!follower.dirs.has_failed(DirIndex(0)));
     let serving = follower.serving().unwrap();
     assert!(
-        matches!(serving, Serving::Leader { epoch_start, .. } if epoch_start == LogEnd(Offset(9))),
+        matches!(serving, ServingState::Leader { epoch_start, .. } if epoch_start == LogEnd(Offset(9))),
         "{serving:?}"
     );
 }
@@ -69,11 +69,11 @@ fn a_replica_knows_what_came_before_the_disk_was_full() {
     });
     assert!(Offset(0) < log.end.0 && log.end.0 < Offset(18_000), "{log:?}");
 
-    follower.told(&led_by_me(), Action::Lead);
+    follower.told(&led_by_me(), ReplicaChange::MakeLeader);
 
     let serving = follower.serving().unwrap();
     assert!(
-        matches!(serving, Serving::Leader { epoch_start, .. } if epoch_start == log.end),
+        matches!(serving, ServingState::Leader { epoch_start, .. } if epoch_start == log.end),
         "{serving:?}"
     );
 }
@@ -83,7 +83,7 @@ fn a_replica_knows_what_came_before_the_disk_was_full() {
 #[test]
 fn a_broker_leads_after_a_restart_on_a_full_disk() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), Action::Refresh);
+    follower.told(&image("1000000"), ReplicaChange::Update);
     // More than a segment: the index of the first one is written as soon as it is made again.
     follower.append(0, 4_000, b'a');
     let disk = follower.killed();
@@ -95,11 +95,11 @@ fn a_broker_leads_after_a_restart_on_a_full_disk() {
     disk.set_capacity(Some(0));
 
     let again = Follower::on(disk);
-    again.told(&led_by_me(), Action::Create);
+    again.told(&led_by_me(), ReplicaChange::Create);
 
     let serving = again.serving();
     assert!(
-        matches!(serving, Some(Serving::Leader { epoch_start, .. }) if epoch_start == LogEnd(Offset(12_000))),
+        matches!(serving, Some(ServingState::Leader { epoch_start, .. }) if epoch_start == LogEnd(Offset(12_000))),
         "{serving:?}"
     );
     assert!(!again.dirs.has_failed(DirIndex(0)));
@@ -120,9 +120,9 @@ fn what_is_appended_to_a_log_that_lost_its_tail_is_not_trusted_by_a_recovery_poi
     disk.set_capacity(Some(0));
 
     let again = Follower::on(disk);
-    again.told(&image("1000000"), Action::Create);
+    again.told(&image("1000000"), ReplicaChange::Create);
     assert!(
-        matches!(again.serving(), Some(Serving::Follower { .. })),
+        matches!(again.serving(), Some(ServingState::Follower { .. })),
         "it is read"
     );
     assert!(again.dirs.write_recovery(&again.marks()).is_err());
@@ -138,9 +138,9 @@ fn what_is_appended_to_a_log_that_lost_its_tail_is_not_trusted_by_a_recovery_poi
 #[test]
 fn what_is_appended_to_a_log_that_lost_its_tail_and_took_long_to_recover_is_not_trusted_either() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), Action::Refresh);
+    follower.told(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 4_000, b'a');
-    follower.told(&image("1"), Action::Refresh);
+    follower.told(&image("1"), ReplicaChange::Update);
     follower.append(12_000, 1, b'a');
     follower.dirs.write_recovery(&follower.marks()).unwrap();
     assert_eq!(
@@ -165,7 +165,7 @@ fn what_is_appended_to_a_log_that_lost_its_tail_and_took_long_to_recover_is_not_
     disk.set_capacity(Some(0));
 
     let again = Follower::on(disk);
-    again.told(&image("1000000"), Action::Create);
+    again.told(&image("1000000"), ReplicaChange::Create);
     again.disk.set_capacity(None);
     again.append(end, 7, b'b');
     again.assert_durable_before(end);
@@ -181,7 +181,7 @@ fn what_is_appended_to_a_log_that_lost_its_tail_and_took_long_to_recover_is_not_
 fn a_partition_whose_log_cannot_be_opened_is_known_as_one() {
     let follower = Follower::on(SimDisk::new());
     follower.disk.set_capacity(Some(0));
-    follower.told(&image("1"), Action::Create);
+    follower.told(&image("1"), ReplicaChange::Create);
     let found = |image: &Image| {
         let state = &image.topics[&ORDERS.topic].partitions[&ORDERS.index];
         let found = follower.partitions.find(ORDERS, state, BrokerId(1));
@@ -191,13 +191,15 @@ fn a_partition_whose_log_cannot_be_opened_is_known_as_one() {
     assert_eq!(found(&image("1")), Err(NotHere::Unknown), "broker 2 leads");
     assert_eq!(follower.partitions.len(), 0, "none is served");
 
-    follower.told(&image("1"), |assignment| Action::Stop(assignment.partition));
+    follower.told(&image("1"), |assignment| {
+        ReplicaChange::Stop(assignment.partition)
+    });
     assert_eq!(found(&led_by_me()), Err(NotHere::Unknown));
 
-    follower.told(&image("1"), Action::Create);
+    follower.told(&image("1"), ReplicaChange::Create);
     assert_eq!(found(&led_by_me()), Err(NotHere::Unopened));
     follower.disk.set_capacity(None);
-    follower.told(&image("1"), Action::Refresh);
+    follower.told(&image("1"), ReplicaChange::Update);
     assert_eq!(found(&led_by_me()), Ok(DirIndex(0)));
     assert_eq!(found(&image("1")), Ok(DirIndex(0)));
     assert_eq!(follower.partitions.len(), 1);
@@ -209,11 +211,11 @@ fn a_replica_that_finds_no_room_is_created_when_there_is_some() {
         let disk = SimDisk::new();
         let follower = Follower::on(disk);
         follower.disk.set_capacity(Some(capacity));
-        follower.told(&image("1"), Action::Create);
+        follower.told(&image("1"), ReplicaChange::Create);
         assert!(!follower.dirs.has_failed(DirIndex(0)), "{capacity}");
 
         follower.disk.set_capacity(None);
-        follower.told(&image("1"), Action::Refresh);
+        follower.told(&image("1"), ReplicaChange::Update);
         follower.append(0, 1, b'a');
     }
 }
@@ -223,7 +225,7 @@ fn a_replica_that_finds_no_room_is_created_when_there_is_some() {
 #[test]
 fn a_log_that_is_closed_on_a_full_disk_is_neither_offline_nor_clean() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), Action::Refresh);
+    follower.told(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 3, b'a');
     follower.disk.set_capacity(Some(0));
 
@@ -270,7 +272,7 @@ fn a_directory_whose_checkpoints_were_refused_for_a_while_is_clean_in_the_end() 
 fn a_directory_that_fails_takes_every_log_in_it_out_of_service() {
     let follower = Follower::new();
     follower.append(0, 3, b'a');
-    assert!(matches!(follower.serving(), Some(Serving::Follower { .. })));
+    assert!(matches!(follower.serving(), Some(ServingState::Follower { .. })));
 
     follower
         .dirs
@@ -278,7 +280,7 @@ fn a_directory_that_fails_takes_every_log_in_it_out_of_service() {
     assert!(follower.dirs.has_failed(DirIndex(0)));
     follower.directory_failed();
 
-    assert_eq!(follower.serving(), Some(Serving::Offline));
+    assert_eq!(follower.serving(), Some(ServingState::Offline));
     let marks = follower.close();
     assert_eq!(marks.len(), 1);
     follower.dirs.write_recovery(&marks).unwrap();

@@ -1,6 +1,6 @@
 //! What a loss of power may leave of a log that was cut shortly before: nothing that was never written.
 
-use broker_core::lanes::Action;
+use broker_core::lanes::ReplicaChange;
 use broker_core::offsets::LogStart;
 use bytes::Bytes;
 use ids::Offset;
@@ -38,7 +38,7 @@ fn what_is_appended_after_a_cut_is_not_trusted_by_a_recovery_point_from_before()
         let follower = Follower::new();
         follower.append(0, 10, b'a');
         follower.dirs.write_recovery(&follower.marks()).unwrap();
-        follower.told(&image("1000000"), Action::Refresh);
+        follower.told(&image("1000000"), ReplicaChange::Update);
 
         follower.work(Work::Truncate(Offset(9)));
         follower.append(9, 10, b'b');
@@ -58,7 +58,7 @@ fn what_was_cut_does_not_come_back_behind_what_is_written_in_its_place() {
         let follower = Follower::new();
         follower.append(0, 10, b'a');
         follower.dirs.write_recovery(&follower.marks()).unwrap();
-        follower.told(&image("1000000"), Action::Refresh);
+        follower.told(&image("1000000"), ReplicaChange::Update);
 
         follower.work(Work::Truncate(Offset(9)));
         follower.append(9, 1, b'b');
@@ -77,14 +77,14 @@ fn what_was_cut_does_not_come_back_behind_what_is_written_in_its_place() {
 #[test]
 fn what_took_long_to_recover_is_not_recovered_again() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), Action::Refresh);
+    follower.told(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 3_000, b'a');
     let disk = follower.killed();
     assert_eq!(dirs_on(&disk).written_recovery_point(&name(), DirIndex(0)).0, 0);
 
     disk.crash(0);
     let again = Follower::on(disk);
-    again.told(&image("1000000"), Action::Create);
+    again.told(&image("1000000"), ReplicaChange::Create);
     assert_eq!(again.dirs.recovery().left(), 0);
     let disk = again.killed();
 
@@ -98,11 +98,11 @@ fn what_took_long_to_recover_is_not_recovered_again() {
 #[test]
 fn what_is_appended_after_a_recovery_and_a_cut_is_not_trusted() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), Action::Refresh);
+    follower.told(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 3_000, b'a');
     let disk = follower.killed();
     let again = Follower::on(disk);
-    again.told(&image("1000000"), Action::Create);
+    again.told(&image("1000000"), ReplicaChange::Create);
 
     again.work(Work::Truncate(Offset(8_400)));
     again.assert_durable_before(8_400);
@@ -124,7 +124,7 @@ fn logs_that_were_not_opened_are_not_marked_clean() {
     assert_eq!(dirs_on(&disk).clean_stop(), None);
 
     let again = Follower::on(disk);
-    again.told(&image("1"), Action::Create);
+    again.told(&image("1"), ReplicaChange::Create);
     again.dirs.mark_clean(&clean_stop(), Loading::Finished).unwrap();
     let disk = again.killed();
     let clean = dirs_on(&disk);
@@ -164,7 +164,7 @@ fn marks_that_were_noted_before_a_cut_are_not_written_after_it() {
         let follower = Follower::new();
         follower.append(0, 10, b'a');
         let marks = follower.marks();
-        follower.told(&image("1000000"), Action::Refresh);
+        follower.told(&image("1000000"), ReplicaChange::Update);
 
         follower.work(Work::Truncate(Offset(9)));
         follower.append(9, 10, b'b');
@@ -194,7 +194,7 @@ fn a_cut_above_what_is_noted_writes_nothing() {
     let follower = Follower::new();
     follower.append(0, 2, b'a');
     follower.dirs.write_recovery(&follower.marks()).unwrap();
-    follower.told(&image("1000000"), Action::Refresh);
+    follower.told(&image("1000000"), ReplicaChange::Update);
     follower.append(6, 4, b'a');
 
     let before = follower.dirs.cuts();
@@ -210,8 +210,10 @@ fn a_log_created_under_the_name_of_a_deleted_one_inherits_nothing() {
     let marks = follower.marks();
     follower.dirs.write_recovery(&marks).unwrap();
 
-    follower.told(&image("1"), |assignment| Action::Delete(assignment.partition));
-    follower.told(&image("1"), Action::Create);
+    follower.told(&image("1"), |assignment| {
+        ReplicaChange::Delete(assignment.partition)
+    });
+    follower.told(&image("1"), ReplicaChange::Create);
     follower.dirs.write_recovery(&marks).unwrap();
     follower.append(0, 3, b'b');
     let log = follower.after_power_loss(1);

@@ -4,13 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{self, Committed, Effect, Kind, Post, PostChange, Request, Unanswered};
-use broker_core::fetch::Wake;
+use broker_core::coordinator::{
+    self, CommitStatus, CoordinatorChange, CoordinatorContext, CoordinatorType, CoordinatorUnavailable,
+    Effect, Request,
+};
+use broker_core::fetch::WakeReason;
 use broker_core::group::{self, Reply};
 use broker_core::offsets::LogEnd;
 use broker_core::produce::{Acks, WaitOutcome, WaiterId};
-use broker_core::shard::{Outcome, ReplyId, Stamp, Unwritten, WriteId};
-use broker_core::transaction::{Marked, Notice};
+use broker_core::shard::{Now, ReplyId, WriteError, WriteId, WriteOutcome};
+use broker_core::transaction::{MarkerResult, TxnNotice};
 use ids::{LeaderEpoch, Offset, PartitionId, TopicId};
 use metadata::delta::Delta;
 use metadata::image::Image;
@@ -31,8 +34,8 @@ const SOON: Duration = Duration::from_millis(2);
 const TICK: Duration = Duration::from_millis(500);
 
 impl Broker {
-    fn stamp(&self, at: At) -> Stamp {
-        Stamp {
+    fn stamp(&self, at: At) -> Now {
+        Now {
             now: self.now(at),
             wall_ms: at.wall_ms,
         }
@@ -57,25 +60,30 @@ impl Broker {
         let Some(groups) = &mut self.groups else { return };
         let leads = |id: PartitionId, epoch| {
             let hosted = hosted.get(&id);
-            hosted.is_some_and(|hosted| coordinator::leads(&hosted.replica.view(), epoch))
+            hosted.is_some_and(|hosted| coordinator::is_leader_in_epoch(&hosted.replica.view(), epoch))
         };
-        let changes = groups.posts.follow(&image, me, leads);
+        let changes = groups.posts.apply_image(&image, me, leads);
         let before = std::mem::replace(&mut groups.seen, Arc::clone(&image));
         for change in changes {
             match change {
-                PostChange::Leave(place) => self.leave_post(at, place, out),
-                PostChange::Lead(kind, id, epoch) => self.take_post(at, kind, id, epoch, &image),
+                CoordinatorChange::Resign(place) => self.leave_post(at, place, out),
+                CoordinatorChange::Elect(kind, id, epoch) => self.take_post(at, kind, id, epoch, &image),
             }
         }
         let delta = Delta::between(&before, &image);
         let gone: BTreeSet<TopicId> = delta.topics_deleted.keys().copied().collect();
         if !gone.is_empty() {
             let stamp = self.stamp(at);
-            self.each_post(at, out, |post| post.topics_deleted(&gone, stamp));
+            self.each_post(at, out, |post| post.on_topics_deleted(&gone, stamp));
         }
     }
 
-    fn each_post(&mut self, at: At, out: &mut Vec<Output>, mut tell: impl FnMut(&mut Post) -> Vec<Effect>) {
+    fn each_post(
+        &mut self,
+        at: At,
+        out: &mut Vec<Output>,
+        mut tell: impl FnMut(&mut CoordinatorContext) -> Vec<Effect>,
+    ) {
         let slots = self.groups.iter().flat_map(|groups| groups.slots.keys());
         let places: Vec<PartitionId> = slots.copied().collect();
         for place in places {
@@ -93,14 +101,14 @@ impl Broker {
     fn take_post(
         &mut self,
         at: At,
-        kind: Kind,
+        kind: CoordinatorType,
         partition: PartitionId,
         under: LeaderEpoch,
         image: &Arc<Image>,
     ) {
         let slot = Slot {
             kind,
-            post: Post::new(under, Arc::clone(image)),
+            post: CoordinatorContext::new(under, Arc::clone(image)),
             loading: None,
             waiting: BTreeMap::new(),
             outgoing: Vec::new(),
@@ -119,7 +127,7 @@ impl Broker {
             .as_mut()
             .and_then(|groups| groups.slots.remove(&place));
         for asker in left.into_iter().flat_map(|slot| slot.waiting.into_values()) {
-            self.unanswered(at, asker, Unanswered::Elsewhere, out);
+            self.unanswered(at, asker, CoordinatorUnavailable::NotCoordinator, out);
         }
     }
 
@@ -145,7 +153,7 @@ impl Broker {
                 self.look_at_posts(at, partition, out);
             }
             Err(why) => {
-                let effects = slot.post.loaded(None, stamp);
+                let effects = slot.post.on_loaded(None, stamp);
                 let (by, begin) = (self.incarnation, hosted.log.log_start());
                 if why == Unread::Damaged {
                     let damaged = Fact::Damaged {
@@ -170,34 +178,34 @@ impl Broker {
         if slot.loading.is_none() && slot.overdue.is_empty() {
             return;
         }
-        let under = slot.post.under();
+        let under = slot.post.leader_epoch();
         let hosted = self.hosted.get(&partition);
         let standing = |end| match hosted {
             Some(hosted) => {
                 let watermark = hosted.log.bounds().high_watermark;
-                coordinator::committed(&hosted.replica.view(), under, watermark, end)
+                coordinator::commit_status(&hosted.replica.view(), under, watermark, end)
             }
-            None => Committed::Never,
+            None => CommitStatus::LeadershipLost,
         };
         let mut effects = Vec::new();
         if let Some(loading) = slot.loading.take() {
             match standing(loading.end) {
-                Committed::Yes => effects = slot.post.loaded(Some(loading.shard), stamp),
-                Committed::NotYet => slot.loading = Some(loading),
-                Committed::Never => {}
+                CommitStatus::Committed => effects = slot.post.on_loaded(Some(loading.shard), stamp),
+                CommitStatus::Pending => slot.loading = Some(loading),
+                CommitStatus::LeadershipLost => {}
             }
         }
         for following in std::mem::take(&mut slot.overdue) {
             let outcome = match standing(following.end) {
-                Committed::Yes => Outcome::Committed,
-                Committed::Never => Outcome::Refused(Unwritten::Elsewhere),
-                Committed::NotYet => {
+                CommitStatus::Committed => WriteOutcome::Committed,
+                CommitStatus::LeadershipLost => WriteOutcome::Failed(WriteError::NotLeader),
+                CommitStatus::Pending => {
                     slot.overdue.push(following);
                     continue;
                 }
             };
             for write in following.writes {
-                effects.extend(slot.post.written(write, outcome, stamp));
+                effects.extend(slot.post.on_write_completed(write, outcome, stamp));
             }
         }
         self.carry_post(at, partition, effects, out);
@@ -211,7 +219,7 @@ impl Broker {
         let Some(slot) = groups.slots.get_mut(&partition) else {
             return;
         };
-        let (under, was_idle) = (slot.post.under(), slot.outgoing.is_empty());
+        let (under, was_idle) = (slot.post.leader_epoch(), slot.outgoing.is_empty());
         let (mut answers, mut markings) = (Vec::new(), Vec::new());
         for effect in effects {
             match effect {
@@ -228,8 +236,8 @@ impl Broker {
                     }
                     (None, _) => {}
                 },
-                Effect::Mark(marking) => markings.push(marking),
-                Effect::Notice(Notice::TimedOut(..)) => out.push(Output::Mark(Mark::TransactionTimedOut)),
+                Effect::WriteMarkers(marking) => markings.push(marking),
+                Effect::Notice(TxnNotice::TimedOut(..)) => out.push(Output::Mark(Mark::TransactionTimedOut)),
                 Effect::Expired(_) | Effect::Notice(_) => {}
             }
         }
@@ -275,7 +283,7 @@ impl Broker {
         };
         let (first, end) = match appended {
             Ok(appended) => appended,
-            Err(why) => return self.tell_post(at, &following, Outcome::Refused(why), out),
+            Err(why) => return self.tell_post(at, &following, WriteOutcome::Failed(why), out),
         };
         for (place, of, commit) in built.offsets {
             let (by, at) = (self.incarnation, Offset(first.0 + place));
@@ -299,13 +307,18 @@ impl Broker {
         batch: &Batch,
         transaction: Option<TxnAppend>,
         out: &mut Vec<Output>,
-    ) -> Result<(Offset, Offset), Unwritten> {
-        let hosted = self.hosted.get_mut(&partition).ok_or(Unwritten::Unavailable)?;
+    ) -> Result<(Offset, Offset), WriteError> {
+        let hosted = self
+            .hosted
+            .get_mut(&partition)
+            .ok_or(WriteError::NotEnoughReplicas)?;
         let admitted = match under {
-            Some(under) => hosted.replica.admits_under(under, Acks::All, || false),
-            None => hosted.replica.admits(Acks::All, || false),
+            Some(under) => hosted
+                .replica
+                .validate_append_in_epoch(under, Acks::All, || false),
+            None => hosted.replica.validate_append(Acks::All, || false),
         };
-        let epoch = admitted.map_err(coordinator::unappended)?;
+        let epoch = admitted.map_err(coordinator::write_error_for)?;
         let append = LeaderAppendParams {
             leader_epoch: epoch,
             now: Self::wall(at),
@@ -324,15 +337,15 @@ impl Broker {
                 Ok((appended.first_offset, end))
             }
             Err(AppendError::Rejected(refusal)) => Err(match refusal {
-                AppendRefusal::StaleProducerEpoch { .. } => Unwritten::StaleProducer,
-                AppendRefusal::StaleCoordinatorEpoch { .. } => Unwritten::StaleCoordinator,
-                AppendRefusal::TransactionEnded { .. } => Unwritten::TransactionOver,
-                AppendRefusal::StaleGuard => Unwritten::Elsewhere,
-                _ => Unwritten::Impossible,
+                AppendRefusal::StaleProducerEpoch { .. } => WriteError::ProducerFenced,
+                AppendRefusal::StaleCoordinatorEpoch { .. } => WriteError::CoordinatorFenced,
+                AppendRefusal::TransactionEnded { .. } => WriteError::InvalidTxnState,
+                AppendRefusal::StaleGuard => WriteError::NotLeader,
+                _ => WriteError::Invalid,
             }),
             Err(AppendError::Fault(fault)) => {
                 self.log_failed(partition, &fault, out);
-                Err(Unwritten::Elsewhere)
+                Err(WriteError::NotLeader)
             }
         }
     }
@@ -350,9 +363,9 @@ impl Broker {
         let Some(hosted) = self.hosted.get_mut(&partition) else {
             return;
         };
-        let grown = hosted.replica.appended(LogEnd(end), now);
+        let grown = hosted.replica.on_appended(LogEnd(end), now);
         self.carry_out(at, partition, grown, out);
-        self.wake(at, partition, Wake::Appended, out);
+        self.wake(at, partition, WakeReason::Appended, out);
         let Some(hosted) = self.hosted.get_mut(&partition) else {
             return;
         };
@@ -374,10 +387,10 @@ impl Broker {
             .and_then(|groups| groups.following.remove(&waiter));
         let Some(following) = following else { return };
         let (partition, epoch, end) = (following.partition, following.under, following.end);
-        match coordinator::outcome_of(outcome) {
-            Outcome::Overdue => {
+        match coordinator::write_outcome_for(outcome) {
+            WriteOutcome::TimedOut => {
                 out.push(Output::Mark(Mark::OffsetWriteOverdue));
-                self.tell_post(at, &following, Outcome::Overdue, out);
+                self.tell_post(at, &following, WriteOutcome::TimedOut, out);
                 let slot = self
                     .groups
                     .as_mut()
@@ -405,20 +418,20 @@ impl Broker {
             .as_mut()
             .and_then(|groups| groups.following.remove(&waiter));
         let Some(following) = following else { return };
-        self.tell_post(at, &following, Outcome::Overdue, out);
+        self.tell_post(at, &following, WriteOutcome::TimedOut, out);
         if let Some(groups) = &mut self.groups {
             groups.following.insert(waiter, following);
         }
     }
 
-    fn tell_post(&mut self, at: At, following: &Following, outcome: Outcome, out: &mut Vec<Output>) {
+    fn tell_post(&mut self, at: At, following: &Following, outcome: WriteOutcome, out: &mut Vec<Output>) {
         let (stamp, place) = (self.stamp(at), following.partition);
         let slot = self
             .groups
             .as_mut()
             .and_then(|groups| groups.under(place, following.under));
         let Some(slot) = slot else { return };
-        let written = |write: &WriteId| slot.post.written(*write, outcome, stamp);
+        let written = |write: &WriteId| slot.post.on_write_completed(*write, outcome, stamp);
         let effects: Vec<Effect> = following.writes.iter().flat_map(written).collect();
         self.carry_post(at, place, effects, out);
     }
@@ -428,7 +441,7 @@ impl Broker {
         &mut self,
         at: At,
         (partition, under): (PartitionId, LeaderEpoch),
-        marked: Marked,
+        marked: MarkerResult,
         out: &mut Vec<Output>,
     ) {
         let stamp = self.stamp(at);
@@ -437,7 +450,7 @@ impl Broker {
             .as_mut()
             .and_then(|groups| groups.under(partition, under))
         {
-            let effects = slot.post.marked(marked, stamp);
+            let effects = slot.post.on_markers_written(marked, stamp);
             self.carry_post(at, partition, effects, out);
         }
     }
@@ -454,15 +467,15 @@ impl Broker {
         self.supply_post(at, place, &request, out);
         let stamp = self.stamp(at);
         let (Some(place), Some(groups)) = (place, &mut self.groups) else {
-            return self.unanswered(at, asker, Unanswered::Elsewhere, out);
+            return self.unanswered(at, asker, CoordinatorUnavailable::NotCoordinator, out);
         };
         let reply = ReplyId(groups.next_reply);
         groups.next_reply += 1;
         let Some(slot) = groups.slots.get_mut(&place) else {
             // The image says that it is here: it is about to be loaded.
-            return self.unanswered(at, asker, Unanswered::Loading, out);
+            return self.unanswered(at, asker, CoordinatorUnavailable::LoadInProgress, out);
         };
-        match slot.post.asked(reply, request, stamp) {
+        match slot.post.handle_request(reply, request, stamp) {
             Ok(effects) => {
                 slot.waiting.insert(reply, asker);
                 self.carry_post(at, place, effects, out);
@@ -471,12 +484,12 @@ impl Broker {
         }
     }
 
-    fn unanswered(&mut self, at: At, asker: Asker, why: Unanswered, out: &mut Vec<Output>) {
+    fn unanswered(&mut self, at: At, asker: Asker, why: CoordinatorUnavailable, out: &mut Vec<Output>) {
         match asker {
             Asker::Client(place, _) => self.end(at, place, ClientAnswer::Group(Err(why)), out),
             Asker::Leader(call) => out.push(Output::Answer(call, Told::Verified(None))),
             Asker::Coordinator(call) => {
-                out.push(Output::Answer(call, Told::Marked(Err(Unwritten::Elsewhere))))
+                out.push(Output::Answer(call, Told::Marked(Err(WriteError::NotLeader))))
             }
         }
     }
@@ -489,8 +502,8 @@ impl Broker {
             .as_mut()
             .and_then(|groups| groups.slots.get_mut(&place?))
         {
-            slot.post.supply(&image, Some(request), || {
-                let (id, effect) = self.producer_ids.take(now);
+            slot.post.provide_producer_id(&image, Some(request), || {
+                let (id, effect) = self.producer_ids.generate(now);
                 is_short = effect.is_some();
                 id.ok()
             });
@@ -512,8 +525,11 @@ impl Broker {
         let Some(groups) = &mut self.groups else { return };
         let expected = groups.looked_at.after(TICK);
         groups.looked_at = now;
-        if let Some(late) = coordinator::pause(expected, now) {
-            groups.slots.values_mut().for_each(|slot| slot.post.excuse(late));
+        if let Some(late) = coordinator::detect_pause(expected, now) {
+            groups
+                .slots
+                .values_mut()
+                .for_each(|slot| slot.post.postpone_timers(late));
         }
     }
 }
@@ -521,9 +537,11 @@ impl Broker {
 fn told_to_broker(reply: coordinator::Reply) -> Told {
     match reply {
         coordinator::Reply::Transaction(reply) => Told::Verified(Some(reply)),
-        coordinator::Reply::Group(Reply::End(Ok(()))) => Told::Marked(Ok(())),
-        coordinator::Reply::Group(Reply::End(Err(group::Refusal::Unwritten(why)))) => Told::Marked(Err(why)),
-        coordinator::Reply::Group(_) => Told::Marked(Err(Unwritten::Impossible)),
+        coordinator::Reply::Group(Reply::CompleteTxn(Ok(()))) => Told::Marked(Ok(())),
+        coordinator::Reply::Group(Reply::CompleteTxn(Err(group::Refusal::WriteFailed(why)))) => {
+            Told::Marked(Err(why))
+        }
+        coordinator::Reply::Group(_) => Told::Marked(Err(WriteError::Invalid)),
     }
 }
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::fetcher::{Answer, Effect, Failure, Next, RequestId};
-use broker_core::offsets::EpochEnd;
-use broker_core::producer_ids::Block;
-use broker_core::replica::{IsrAnswer, IsrRefusal, PartitionState, Proposal};
+use broker_core::fetcher::{Effect, FetchAction, FetchRequestId, PartitionError, PartitionResponse};
+use broker_core::offsets::EpochEndOffset;
+use broker_core::producer_ids::ProducerIdsBlock;
+use broker_core::replica::{AlterPartitionResult, IsrProposal, IsrRefusal, LeaderAndIsr};
 use bytes::Bytes;
 use controller_core::command::{
     AlterPartition, AlterPartitionEntry, Command, IsrMember, PartitionOutcome, Reply,
@@ -32,7 +32,7 @@ impl Broker {
         let leaders: Vec<BrokerId> = self.fetchers.keys().copied().collect();
         for leader in leaders {
             while let Some(fetcher) = self.fetchers.get_mut(&leader)
-                && let Next::Send(plan) = fetcher.next(now)
+                && let FetchAction::Send(plan) = fetcher.next_action(now)
             {
                 let ask = Ask::Fetch {
                     follower: self.config.me,
@@ -55,9 +55,9 @@ impl Broker {
     pub(super) fn next_pump(&self) -> Option<Moment> {
         let fetchers = self.fetchers.values().filter_map(|fetcher| {
             // Asking changes nothing as long as nothing is to be sent.
-            match fetcher.clone().next(Moment::START) {
-                Next::WaitUntil(moment) => Some(moment),
-                Next::Send(_) | Next::Wait => None,
+            match fetcher.clone().next_action(Moment::START) {
+                FetchAction::WaitUntil(moment) => Some(moment),
+                FetchAction::Send(_) | FetchAction::Wait => None,
             }
         });
         fetchers
@@ -78,14 +78,14 @@ impl Broker {
             return;
         };
         let (Some(active), Some(epoch)) = (self.active, self.lifecycle.epoch()) else {
-            return self.proposals.failed(now);
+            return self.proposals.on_request_failed(now);
         };
-        let proposed = |proposal: &Proposal| AlterPartitionEntry {
+        let proposed = |proposal: &IsrProposal| AlterPartitionEntry {
             partition: proposal.partition,
             leader_epoch: proposal.leader_epoch,
             partition_epoch: proposal.partition_epoch,
             isr: proposal
-                .in_sync
+                .isr
                 .iter()
                 .map(|member| IsrMember {
                     broker: member.broker,
@@ -110,7 +110,7 @@ impl Broker {
     pub(super) fn ask_for_producer_ids(&mut self, at: At, out: &mut Vec<Output>) {
         let (Some(active), Some(epoch)) = (self.active, self.lifecycle.epoch()) else {
             let now = self.now(at);
-            return self.producer_ids.refused(now);
+            return self.producer_ids.on_request_failed(now);
         };
         let command = Command::AllocateProducerIds {
             broker: self.config.me,
@@ -143,36 +143,37 @@ impl Broker {
             (Some(Errand::LeaderEnd(leader, partition, epoch)), told) => {
                 let end = match told {
                     Some(Told::LogEnd(Some(end))) => Ok(end),
-                    _ => Err(Failure::Passing),
+                    _ => Err(PartitionError::Retriable),
                 };
                 let effects = self
                     .fetchers
                     .get_mut(&leader)
-                    .map(|fetcher| fetcher.leader_end(partition, epoch, end, now));
+                    .map(|fetcher| fetcher.on_latest_offset(partition, epoch, end, now));
                 self.carry_fetcher(at, leader, effects.unwrap_or_default(), &BTreeMap::new(), out);
             }
             (Some(Errand::LeaderStart(leader, partition, epoch)), told) => {
                 let start = match told {
                     Some(Told::LogStart(Some(start))) => Ok(start),
-                    _ => Err(Failure::Passing),
+                    _ => Err(PartitionError::Retriable),
                 };
                 let effects = self
                     .fetchers
                     .get_mut(&leader)
-                    .map(|fetcher| fetcher.leader_start(partition, epoch, start, now));
+                    .map(|fetcher| fetcher.on_earliest_offset(partition, epoch, start, now));
                 self.carry_fetcher(at, leader, effects.unwrap_or_default(), &BTreeMap::new(), out);
             }
             (Some(Errand::InSync(request)), Some(Told::Command(result))) => {
                 self.in_sync_answered(at, request, *result, out);
             }
-            (Some(Errand::InSync(_)), _) => self.proposals.failed(now),
+            (Some(Errand::InSync(_)), _) => self.proposals.on_request_failed(now),
             (Some(Errand::ProducerIds), Some(Told::Command(result))) => match *result {
                 Ok(Reply::ProducerIds { first, count }) => {
-                    self.producer_ids.granted(Block { first, count }, now);
+                    self.producer_ids
+                        .on_block_allocated(ProducerIdsBlock { first, count }, now);
                 }
-                _ => self.producer_ids.refused(now),
+                _ => self.producer_ids.on_request_failed(now),
             },
-            (Some(Errand::ProducerIds), _) => self.producer_ids.refused(now),
+            (Some(Errand::ProducerIds), _) => self.producer_ids.on_request_failed(now),
             (Some(Errand::Verify(place, guard)), told) => self.verified(at, place, guard, told, out),
             (Some(Errand::Mark(post, id, partition)), told) => {
                 self.marker_answered(at, post, (id, partition), told, out)
@@ -184,7 +185,7 @@ impl Broker {
         &mut self,
         at: At,
         leader: BrokerId,
-        request: RequestId,
+        request: FetchRequestId,
         told: BTreeMap<PartitionId, FollowerAnswer>,
         out: &mut Vec<Output>,
     ) {
@@ -198,17 +199,20 @@ impl Broker {
                     log_start,
                 } => {
                     records.insert(partition, batches);
-                    Answer::Records { watermark, log_start }
+                    PartitionResponse::Records {
+                        high_watermark: watermark,
+                        log_start,
+                    }
                 }
-                FollowerAnswer::Diverging(theirs) => Answer::Diverging {
-                    theirs,
-                    ours: self.our_end(partition, theirs.epoch),
+                FollowerAnswer::Diverging(theirs) => PartitionResponse::Diverging {
+                    leader_end: theirs,
+                    local_end: self.our_end(partition, theirs.epoch),
                 },
                 FollowerAnswer::Failed(failure) => {
-                    if failure == Failure::FencedLeaderEpoch {
+                    if failure == PartitionError::FencedLeaderEpoch {
                         out.push(Output::Mark(Mark::EpochRefused));
                     }
-                    Answer::Failed(failure)
+                    PartitionResponse::Error(failure)
                 }
             };
             answers.insert(partition, answer);
@@ -216,15 +220,15 @@ impl Broker {
         let Some(fetcher) = self.fetchers.get_mut(&leader) else {
             return;
         };
-        let effects = fetcher.answered(request, &answers, now);
+        let effects = fetcher.on_response(request, &answers, now);
         self.carry_fetcher(at, leader, effects, &records, out);
     }
 
-    fn our_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEnd> {
+    fn our_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
         let view = self.hosted.get(&partition)?.log.view();
         match view.end_offset_for_epoch(epoch) {
             partition_log::EpochEnd::Undefined => None,
-            partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd { epoch, end }),
+            partition_log::EpochEnd::At { epoch, end } => Some(EpochEndOffset { epoch, end }),
         }
     }
 
@@ -239,14 +243,14 @@ impl Broker {
         let to = NodeId::Broker(leader.0);
         for effect in effects {
             match effect {
-                Effect::AskLeaderEnd {
+                Effect::FetchLatestOffset {
                     partition,
                     leader_epoch,
                 } => {
                     let ask = Ask::LogEnd(partition, leader_epoch);
                     self.ask(to, ask, Errand::LeaderEnd(leader, partition, leader_epoch), out);
                 }
-                Effect::AskLeaderStart {
+                Effect::FetchEarliestOffset {
                     partition,
                     leader_epoch,
                 } => {
@@ -257,7 +261,7 @@ impl Broker {
                     let batches = records.get(&partition).cloned().unwrap_or_default();
                     self.order_work(at, leader, vec![effect], batches);
                 }
-                Effect::TruncateTo { .. } | Effect::RestartAt { .. } => {
+                Effect::TruncateTo { .. } | Effect::TruncateFullyAndStartAt { .. } => {
                     self.order_work(at, leader, vec![effect], Bytes::new());
                 }
             }
@@ -267,15 +271,15 @@ impl Broker {
     fn in_sync_answered(
         &mut self,
         at: At,
-        request: Vec<Proposal>,
+        request: Vec<IsrProposal>,
         result: Result<Reply, Refusal>,
         out: &mut Vec<Output>,
     ) {
         let now = self.now(at);
         let Ok(Reply::PartitionsAltered(outcomes)) = result else {
-            return self.proposals.failed(now);
+            return self.proposals.on_request_failed(now);
         };
-        self.proposals.answered();
+        self.proposals.completed();
         for proposal in request {
             let outcome = outcomes
                 .iter()
@@ -284,25 +288,25 @@ impl Broker {
             if outcome.is_err() {
                 out.push(Output::Mark(Mark::IsrRefused));
             }
-            let answer = IsrAnswer {
+            let answer = AlterPartitionResult {
                 leader_epoch: proposal.leader_epoch,
                 partition_epoch: proposal.partition_epoch,
                 outcome,
             };
             if let Some(hosted) = self.hosted.get_mut(&proposal.partition) {
-                let effects = hosted.replica.isr_answered(answer, now);
+                let effects = hosted.replica.on_alter_partition_response(answer, now);
                 self.carry_out(at, proposal.partition, effects, out);
             }
         }
     }
 }
 
-fn outcome_of(outcome: &PartitionOutcome) -> Result<PartitionState, IsrRefusal> {
+fn outcome_of(outcome: &PartitionOutcome) -> Result<LeaderAndIsr, IsrRefusal> {
     match &outcome.result {
-        Ok(standing) => Ok(PartitionState {
+        Ok(standing) => Ok(LeaderAndIsr {
             leader: standing.leader,
             leader_epoch: standing.leader_epoch,
-            in_sync: standing.isr.clone(),
+            isr: standing.isr.clone(),
             epoch: standing.epoch,
         }),
         Err(refusal) => Err(match refusal {

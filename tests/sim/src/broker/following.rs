@@ -1,6 +1,6 @@
 //! What fetchers want done to the logs of followed partitions.
 
-use broker_core::fetcher::{self, Effect, Outcome};
+use broker_core::fetcher::{self, Effect, LogWriteOutcome};
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use bytes::Bytes;
 use ids::{BrokerId, LeaderEpoch, PartitionId};
@@ -29,15 +29,15 @@ impl Broker {
         let fetcher = self
             .fetchers
             .entry(leader)
-            .or_insert_with(|| fetcher::Fetcher::of(leader, backoff_max));
-        let effects = fetcher.follow(partition, leader_epoch, local, watermark);
+            .or_insert_with(|| fetcher::ReplicaFetcher::new(leader, backoff_max));
+        let effects = fetcher.add_partition(partition, leader_epoch, local, watermark);
         self.order_work(at, leader, effects, Bytes::new());
     }
 
     pub(super) fn stop_fetching(&mut self, partition: PartitionId) {
         self.fetchers
             .values_mut()
-            .for_each(|fetcher| fetcher.unfollow(partition));
+            .for_each(|fetcher| fetcher.remove_partition(partition));
     }
 
     /// Puts down what a fetcher wants done to logs; `batches` go with an append. Questions are asked by the caller.
@@ -48,7 +48,7 @@ impl Broker {
                     partition,
                     leader_epoch,
                     at,
-                    watermark,
+                    high_watermark: watermark,
                     log_start,
                 } => {
                     let batches = batches.clone();
@@ -68,12 +68,12 @@ impl Broker {
                     leader_epoch,
                     to,
                 } => (partition, leader_epoch, WorkKind::Truncate(to)),
-                Effect::RestartAt {
+                Effect::TruncateFullyAndStartAt {
                     partition,
                     leader_epoch,
                     start,
                 } => (partition, leader_epoch, WorkKind::Restart(start)),
-                Effect::AskLeaderEnd { .. } | Effect::AskLeaderStart { .. } => continue,
+                Effect::FetchLatestOffset { .. } | Effect::FetchEarliestOffset { .. } => continue,
             };
             let due = self.write_at(at);
             self.later.put(
@@ -99,7 +99,7 @@ impl Broker {
             return;
         };
         // The role may have changed since the fetcher decided.
-        if hosted.replica.follows(leader_epoch).is_err() {
+        if hosted.replica.check_follower_epoch(leader_epoch).is_err() {
             return;
         }
         let is_append = matches!(what, WorkKind::Append { .. });
@@ -111,7 +111,7 @@ impl Broker {
                 log_start,
             } => {
                 if hosted.log.log_end() != end.0 {
-                    Ok(Outcome::LogMoved(hosted.local()))
+                    Ok(LogWriteOutcome::OffsetMismatch(hosted.local()))
                 } else {
                     self.append_fetched(at, partition, leader_epoch, &batches, (watermark, log_start), out)
                 }
@@ -122,8 +122,8 @@ impl Broker {
         let outcome = done.unwrap_or_else(|fault| {
             self.log_failed(partition, &fault, out);
             match fault {
-                LogFault::DiskFull { .. } => Outcome::NoRoom,
-                _ => Outcome::Failed,
+                LogFault::DiskFull { .. } => LogWriteOutcome::DiskFull,
+                _ => LogWriteOutcome::Failed,
             }
         });
         let now = self.now(at);
@@ -131,8 +131,8 @@ impl Broker {
             return;
         };
         match is_append {
-            true => fetcher.appended(partition, leader_epoch, outcome, now),
-            false => fetcher.truncated(partition, leader_epoch, outcome, now),
+            true => fetcher.on_appended(partition, leader_epoch, outcome, now),
+            false => fetcher.on_truncated(partition, leader_epoch, outcome, now),
         }
     }
 
@@ -142,7 +142,7 @@ impl Broker {
         partition: PartitionId,
         to: LogEnd,
         out: &mut Vec<Output>,
-    ) -> Result<Outcome, LogFault> {
+    ) -> Result<LogWriteOutcome, LogFault> {
         let hosted = self.hosted.get_mut(&partition).expect("the caller has it");
         if hosted.log.log_end() > to.0 {
             out.push(Output::Mark(Mark::RecordsTruncated));
@@ -153,7 +153,7 @@ impl Broker {
         let cut = hosted.log.truncate_to(to.0);
         // However far that came, the replica knows where the log ends.
         let end = hosted.log.log_end();
-        hosted.replica.truncated(LogEnd(end));
+        hosted.replica.on_truncated(LogEnd(end));
         self.cut_off(partition, out);
         let sync = cut?;
         // Whole batches go.
@@ -168,11 +168,11 @@ impl Broker {
         partition: PartitionId,
         start: LogStart,
         out: &mut Vec<Output>,
-    ) -> Result<Outcome, LogFault> {
+    ) -> Result<LogWriteOutcome, LogFault> {
         self.note_cut(partition, start.0)?;
         let hosted = self.hosted.get_mut(&partition).expect("the caller has it");
         let cut = hosted.log.truncate_fully_and_start_at(start.0);
-        hosted.replica.wiped(start);
+        hosted.replica.on_truncated_fully(start);
         self.cut_off(partition, out);
         self.sync_as_needed(at, partition, cut?, out);
         out.push(Output::Mark(Mark::LogBegunAnew));
@@ -193,8 +193,8 @@ impl Broker {
         self.dirs.lower_recovery_point(&hosted.name, hosted.dir, point)
     }
 
-    fn done(&self, partition: PartitionId) -> Outcome {
-        Outcome::Done(self.hosted[&partition].local())
+    fn done(&self, partition: PartitionId) -> LogWriteOutcome {
+        LogWriteOutcome::Done(self.hosted[&partition].local())
     }
 
     fn append_fetched(
@@ -205,7 +205,7 @@ impl Broker {
         batches: &Bytes,
         said: (HighWatermark, LogStart),
         out: &mut Vec<Output>,
-    ) -> Result<Outcome, LogFault> {
+    ) -> Result<LogWriteOutcome, LogFault> {
         let now = self.now(at);
         let hosted = self.hosted.get_mut(&partition).expect("the caller has it");
         if !batches.is_empty() {
@@ -216,19 +216,19 @@ impl Broker {
                     if matches!(refusal, AppendRefusal::Corrupt { .. }) {
                         out.push(Output::Mark(Mark::RotRefusedByFollower));
                     }
-                    return Ok(Outcome::Refused);
+                    return Ok(LogWriteOutcome::CorruptRecords);
                 }
                 Err(AppendError::Fault(fault)) => {
-                    hosted.replica.truncated(LogEnd(hosted.log.log_end()));
+                    hosted.replica.on_truncated(LogEnd(hosted.log.log_end()));
                     return Err(fault);
                 }
             };
-            let effects = hosted.replica.appended(LogEnd(appended.log_end), now);
+            let effects = hosted.replica.on_appended(LogEnd(appended.log_end), now);
             self.sync_as_needed(at, partition, appended.sync, out);
             self.carry_out(at, partition, effects, out);
         }
         let hosted = self.hosted.get_mut(&partition).expect("the caller has it");
-        let effects = hosted.replica.leader_said(said.0, said.1);
+        let effects = hosted.replica.apply_leader_offsets(said.0, said.1);
         self.carry_out(at, partition, effects, out);
         Ok(self.done(partition))
     }

@@ -71,7 +71,7 @@ fn offset_value(value: &OffsetValue) -> OffsetCommitValue {
         offset: value.offset,
         leader_epoch: value.leader_epoch.unwrap_or(-1),
         metadata: value.metadata.clone(),
-        commit_timestamp: value.committed_ms,
+        commit_timestamp: value.commit_timestamp_ms,
         topic_id: value.topic.map_or(ids::Uuid::ZERO, |topic| topic.0),
         ..OffsetCommitValue::default()
     }
@@ -83,8 +83,8 @@ fn offset_of(value: OffsetCommitValue) -> OffsetValue {
         offset: value.offset,
         leader_epoch: Some(value.leader_epoch).filter(|epoch| 0 <= *epoch),
         metadata: value.metadata,
-        committed_ms: value.commit_timestamp,
-        expires_ms: None,
+        commit_timestamp_ms: value.commit_timestamp,
+        expire_timestamp_ms: None,
         topic: topic.map(TopicId),
     }
 }
@@ -105,7 +105,7 @@ fn group_value(value: &GroupValue) -> GroupMetadataValue {
         generation: value.generation.0,
         protocol: value.protocol.clone(),
         leader: value.leader.as_ref().map(|leader| leader.as_str().to_owned()),
-        current_state_timestamp: value.since_ms.unwrap_or(-1),
+        current_state_timestamp: value.state_timestamp_ms.unwrap_or(-1),
         members: value.members.iter().map(member).collect(),
     }
 }
@@ -126,7 +126,7 @@ fn group_of(value: GroupMetadataValue) -> GroupValue {
         generation: Generation(value.generation),
         protocol: value.protocol,
         leader: value.leader.map(Into::into),
-        since_ms: Some(value.current_state_timestamp).filter(|time| 0 <= *time),
+        state_timestamp_ms: Some(value.current_state_timestamp).filter(|time| 0 <= *time),
         members: value.members.into_iter().map(member).collect(),
     }
 }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use broker_core::coordinator::{self, Kind};
+use broker_core::coordinator::{self, CoordinatorType};
 use broker_core::group::{
-    self, Commit, CommittedOffset, Fetch, FetchTopic, Generation, GroupId, Refusal, Request,
+    self, CommittedOffset, Generation, GroupId, OffsetCommit, OffsetFetch, OffsetFetchTopic, Refusal, Request,
 };
 use ids::PartitionId;
 use metadata::image::Image;
@@ -19,7 +19,8 @@ use crate::node::{At, Output};
 impl Broker {
     /// Who coordinates a group, as far as the image says.
     pub(super) fn coordinator_of(&self, group: &str) -> Option<ids::BrokerId> {
-        coordinator::place_of(self.image(), Kind::Groups, group).and_then(|(_, partition)| partition.leader)
+        coordinator::coordinator_partition(self.image(), CoordinatorType::Groups, group)
+            .and_then(|(_, partition)| partition.leader)
     }
 
     /// A client asks the coordinator of a group.
@@ -31,7 +32,8 @@ impl Broker {
         out: &mut Vec<Output>,
     ) {
         let image = Arc::clone(self.image());
-        let here = coordinator::coordinated_by(&image, self.config.me, Kind::Groups, &name);
+        let here =
+            coordinator::local_coordinator_partition(&image, self.config.me, CoordinatorType::Groups, &name);
         let mut unique = String::new();
         if let (Some(_), Some(groups)) = (here, &mut self.groups) {
             unique = format!("{:?}-{}", self.incarnation, groups.next_newcomer);
@@ -56,7 +58,13 @@ fn request(image: &Image, name: String, ask: GroupAsk, unique: String) -> (Reque
         partition,
     };
     match ask {
-        GroupAsk::Join(join) => (Request::Join(group::Join { unique, ..*join }), Asked::AsItIs),
+        GroupAsk::Join(join) => (
+            Request::Join(group::JoinGroup {
+                member_id_suffix: unique,
+                ..*join
+            }),
+            Asked::AsItIs,
+        ),
         GroupAsk::Member(request) => (request, Asked::AsItIs),
         GroupAsk::Commit {
             member,
@@ -80,12 +88,12 @@ fn request(image: &Image, name: String, ask: GroupAsk, unique: String) -> (Reque
             let asked = offsets.iter().filter(|offset| is_known(offset));
             let asked = asked.map(|(partition, _, commit)| (key(*partition), commit.clone()));
             let asked = Asked::Commit(asked.collect());
-            let commit = Commit {
+            let commit = OffsetCommit {
                 group,
                 member,
                 instance: None,
                 generation: Generation(generation),
-                stranger: Refusal::GroupNotFound,
+                unknown_group_error: Refusal::GroupNotFound,
                 retention: None,
                 offsets: committed,
             };
@@ -94,7 +102,7 @@ fn request(image: &Image, name: String, ask: GroupAsk, unique: String) -> (Reque
         GroupAsk::Fetch(partitions, stability) => {
             let topic = |partition: &PartitionId| {
                 let name = &image.topics.get(&partition.topic)?.name;
-                Some(FetchTopic {
+                Some(OffsetFetchTopic {
                     name: name.as_str().into(),
                     id: Some(partition.topic),
                     partitions: vec![partition.index.0],
@@ -103,7 +111,7 @@ fn request(image: &Image, name: String, ask: GroupAsk, unique: String) -> (Reque
             let is_known = |partition: &PartitionId| image.topics.contains_key(&partition.topic);
             let topics = Some(partitions.iter().filter_map(topic).collect());
             let asked = partitions.into_iter().filter(is_known).map(key).collect();
-            let fetch = Fetch {
+            let fetch = OffsetFetch {
                 group,
                 topics,
                 stability,

@@ -60,8 +60,8 @@ impl Hosted {
     pub fn watermark(&self) -> HighWatermark {
         match self.replica.role() {
             Role::Offline(_) => HighWatermark(self.log.bounds().high_watermark),
-            Role::Leading(leading) => leading.log().watermark,
-            Role::Following(following) => following.log().watermark,
+            Role::Leader(leading) => leading.log().high_watermark,
+            Role::Follower(following) => following.log().high_watermark,
         }
     }
 

@@ -1,6 +1,8 @@
 //! The broker's life: carries out what [`broker_core::lifecycle`] wants.
 
-use broker_core::lifecycle::{Cause, CleanStop, Effect, Event, Fencing, HeartbeatAnswer, Refusal, Wish};
+use broker_core::lifecycle::{
+    CleanShutdownMarker, DesiredState, Effect, Event, Fencing, HeartbeatResult, LifecycleRefusal, StopCause,
+};
 use broker_core::log_reports;
 use controller_core::command::{Heartbeat, RegisterBroker};
 use controller_core::refusal::Refusal as ControllerRefusal;
@@ -34,14 +36,14 @@ impl Broker {
             Effect::OpenSession(prefer) => self.open_session(prefer, out),
             Effect::CloseSession => self.close_session(out),
             // Those of a plan are cut off or crash, and come back.
-            Effect::LookForControllers => {}
+            Effect::ProbeControllers => {}
             Effect::Register => {
                 let word = Word::Register(Box::new(self.registration()));
                 self.say(word, out);
             }
             Effect::Heartbeat(heartbeat) => {
-                let wanted = log_reports::wanted(&self.applied, self.config.me)
-                    .filter(|_| heartbeat.wish != Wish::StayFenced);
+                let wanted = log_reports::partitions_to_report(&self.applied, self.config.me)
+                    .filter(|_| heartbeat.desired_state != DesiredState::StayFenced);
                 let word = Word::Heartbeat(Heartbeat {
                     log_reports: wanted
                         .filter_map(|id| Some((id, self.hosted.get(&id)?.report())))
@@ -51,8 +53,8 @@ impl Broker {
                     broker: self.config.me,
                     epoch: heartbeat.epoch,
                     applied_end: heartbeat.applied_end,
-                    want_fence: heartbeat.wish == Wish::StayFenced,
-                    want_shutdown: heartbeat.wish == Wish::ShutDown,
+                    want_fence: heartbeat.desired_state == DesiredState::StayFenced,
+                    want_shutdown: heartbeat.desired_state == DesiredState::ShutDown,
                     offline_directories: heartbeat.offline_directories.into_iter().collect(),
                     full_directories: heartbeat.full_directories.into_iter().collect(),
                 });
@@ -121,16 +123,16 @@ impl Broker {
     }
 
     /// The mark of a clean shutdown that this process found.
-    fn clean_stop(&self) -> Option<CleanStop> {
+    fn clean_stop(&self) -> Option<CleanShutdownMarker> {
         let mark = self.dirs.clean_shutdown()?;
-        Some(CleanStop {
+        Some(CleanShutdownMarker {
             epoch: BrokerEpoch(mark.broker_epoch?),
             unserved: mark.unserved.clone(),
         })
     }
 
-    fn stop(&mut self, cause: &Cause, out: &mut Vec<Output>) {
-        if *cause == Cause::Released {
+    fn stop(&mut self, cause: &StopCause, out: &mut Vec<Output>) {
+        if *cause == StopCause::Released {
             out.push(Output::Mark(Mark::CleanStop));
         }
         let mut closed = Ok(());
@@ -151,7 +153,7 @@ impl Broker {
     fn close_logs(&mut self, place: Place) -> Result<(), LogFault> {
         let owners = &self.owners;
         for (partition, hosted) in &mut self.hosted {
-            if hosted.dir != place || !owners.has(&hosted.name, partition.topic) {
+            if hosted.dir != place || !owners.is_owned_by(&hosted.name, partition.topic) {
                 continue;
             }
             if let Some(job) = hosted.log.close()? {
@@ -164,11 +166,11 @@ impl Broker {
             self.checkpoint(place)?;
         }
         // What was never opened was never recovered.
-        let all_opened = self.dirs.lying_in(place).all(|name| self.owners.is_used(name));
+        let all_opened = self.dirs.lying_in(place).all(|name| self.owners.contains(name));
         if !all_opened && !self.dirs.was_clean(place) {
             return Ok(());
         }
-        if let Some(stop) = CleanStop::of(self.last_epoch, self.id, self.clean_stop()) {
+        if let Some(stop) = CleanShutdownMarker::for_shutdown(self.last_epoch, self.id, self.clean_stop()) {
             let mark = CleanShutdown {
                 broker_epoch: Some(stop.epoch.0),
                 unserved: stop.unserved,
@@ -253,34 +255,36 @@ impl Broker {
                 self.last_epoch = Some(epoch);
                 Event::Registered(epoch)
             }
-            Word::HeartbeatAnswered(reply) => Event::HeartbeatAnswered(HeartbeatAnswer {
+            Word::HeartbeatAnswered(reply) => Event::HeartbeatResponse(HeartbeatResult {
                 is_caught_up: reply.is_caught_up,
                 is_fenced: reply.is_fenced,
                 should_shut_down: reply.should_shut_down,
             }),
             Word::Moved(active) => {
                 self.session = None;
-                Event::Moved(active)
+                Event::ControllerMoved(active)
             }
-            Word::Refused(refusal, active) => Event::Refused(match *refusal {
-                ControllerRefusal::NotActive => Refusal::NotActive { active },
+            Word::Refused(refusal, active) => Event::Rejected(match *refusal {
+                ControllerRefusal::NotActive => LifecycleRefusal::NotActive { active },
                 ControllerRefusal::StaleBrokerEpoch { .. } | ControllerRefusal::BrokerNotRegistered(_) => {
-                    Refusal::StaleBrokerEpoch
+                    LifecycleRefusal::StaleBrokerEpoch
                 }
-                ControllerRefusal::DuplicateBrokerRegistration { .. } => Refusal::DuplicateRegistration,
+                ControllerRefusal::DuplicateBrokerRegistration { .. } => {
+                    LifecycleRefusal::DuplicateRegistration
+                }
                 // A level was finalised while a process of the older release was on its way.
                 ControllerRefusal::UnsupportedVersion { .. }
                     if self.config.levels != metadata::feature::supported_features() =>
                 {
-                    Refusal::Final(refusal.to_string())
+                    LifecycleRefusal::Fatal(refusal.to_string())
                 }
                 ControllerRefusal::InconsistentClusterId { .. }
                 | ControllerRefusal::InvalidRegistration { .. }
                 | ControllerRefusal::UnsupportedVersion { .. } => {
                     self.alarm(format!("the registration was refused for good: {refusal}"), out);
-                    Refusal::Final(refusal.to_string())
+                    LifecycleRefusal::Fatal(refusal.to_string())
                 }
-                _ => Refusal::Unexpected,
+                _ => LifecycleRefusal::Unexpected,
             }),
             other => unreachable!("a controller never says {other:?} in a session"),
         };

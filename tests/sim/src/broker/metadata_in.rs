@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::follow::{Effect, Event};
-use broker_core::lanes::{self, Action};
+use broker_core::lanes::{self, ReplicaChange};
 use broker_core::lifecycle;
-use broker_core::replica::MinInSync;
+use broker_core::replica::MinIsr;
 use ids::MetadataOffset;
 use metadata::image::Image;
 
@@ -46,7 +46,7 @@ impl Broker {
                         out.push(Output::Close(key));
                     }
                 }
-                Effect::ClusterKnown(_) => {}
+                Effect::ClusterIdLearned(_) => {}
                 Effect::Publish { before, after } => self.publish(at, &before, &after, out),
                 Effect::Applied(below) => {
                     let lanes = self.lanes.iter().map(|image| image.next_offset).collect();
@@ -63,19 +63,23 @@ impl Broker {
                     let before = std::mem::replace(&mut self.applied, Arc::clone(oldest));
                     self.live(at, lifecycle::Event::Applied(below), out);
                     self.tell_of_leadership(at);
-                    if broker_core::log_reports::is_news(&before, &self.applied, self.config.me) {
-                        self.live(at, lifecycle::Event::News, out);
+                    if broker_core::log_reports::needs_immediate_report(
+                        &before,
+                        &self.applied,
+                        self.config.me,
+                    ) {
+                        self.live(at, lifecycle::Event::HeartbeatNeeded, out);
                     }
-                    if lifecycle::other_leaves(&self.lanes[0], self.config.me) {
-                        self.live(at, lifecycle::Event::OtherLeaves, out);
+                    if lifecycle::is_peer_shutting_down(&self.lanes[0], self.config.me) {
+                        self.live(at, lifecycle::Event::PeerShuttingDown, out);
                     }
                 }
-                Effect::ActiveIs(active) => self.active = Some(active),
-                Effect::ActiveChanged(active) if self.config.is_witness => {
-                    self.live(at, lifecycle::Event::OtherIsActive(active), out);
+                Effect::ActiveController(active) => self.active = Some(active),
+                Effect::ActiveControllerChanged(active) if self.config.is_witness => {
+                    self.live(at, lifecycle::Event::ActiveControllerChanged(active), out);
                 }
-                Effect::ActiveChanged(_) => {}
-                Effect::LineageDiffers { held } => {
+                Effect::ActiveControllerChanged(_) => {}
+                Effect::LineageDiffers { current: held } => {
                     self.alarm(format!("the lineage differs from {held:?}"), out);
                 }
                 Effect::Stop(fault) => self.alarm(format!("following ended: {fault}"), out),
@@ -97,16 +101,16 @@ impl Broker {
             self.later.put(due, Later::Lane(lane, Arc::clone(after)));
         }
         if self.config.is_witness {
-            self.witness.watch(after);
+            self.witness.update_neighbours(after);
         }
         self.look_at_held(at, out);
     }
 
     pub(super) fn lane_takes_in(&mut self, at: At, lane: usize, image: Arc<Image>, out: &mut Vec<Output>) {
         let count = NonZeroUsize::new(self.lanes.len()).expect("there are lanes");
-        let actions = lanes::plan(&self.lanes[lane], &image, self.config.me, MinInSync(1));
+        let actions = lanes::replica_changes(&self.lanes[lane], &image, self.config.me, MinIsr(1));
         for action in actions {
-            if lanes::lane_of(action.partition(), count) == lane {
+            if lanes::lane_for(action.partition(), count) == lane {
                 self.act(at, action, &image, out);
             }
             if self.stopped {
@@ -118,15 +122,15 @@ impl Broker {
         self.follow_metadata(at, Event::LaneApplied { lane, next_offset }, out);
     }
 
-    fn act(&mut self, at: At, action: Action, image: &Arc<Image>, out: &mut Vec<Output>) {
+    fn act(&mut self, at: At, action: ReplicaChange, image: &Arc<Image>, out: &mut Vec<Output>) {
         let partition = action.partition();
         match action {
-            Action::Delete(_) | Action::Stop(_) => self.delete(at, partition, out),
-            Action::Create(assignment)
-            | Action::Lead(assignment)
-            | Action::Follow(assignment)
-            | Action::Refresh(assignment) => self.assigned(at, assignment, image, out),
-            Action::Configure(_) => match self.unopened.get_mut(&partition) {
+            ReplicaChange::Delete(_) | ReplicaChange::Stop(_) => self.delete(at, partition, out),
+            ReplicaChange::Create(assignment)
+            | ReplicaChange::MakeLeader(assignment)
+            | ReplicaChange::MakeFollower(assignment)
+            | ReplicaChange::Update(assignment) => self.assigned(at, assignment, image, out),
+            ReplicaChange::Reconfigure(_) => match self.unopened.get_mut(&partition) {
                 Some((_, waiting_with)) => *waiting_with = Arc::clone(image),
                 None => self.configure(partition, image, out),
             },
@@ -147,7 +151,7 @@ impl Broker {
                 },
                 Word::Snapshot(piece) => Event::Snapshot {
                     stream,
-                    piece: *piece,
+                    chunk: *piece,
                 },
                 Word::Batch(batch) => Event::Batch {
                     stream,

@@ -31,15 +31,15 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::fetcher::Fetcher;
-use broker_core::follow::{self, Follower};
-use broker_core::lifecycle::{self, Lifecycle};
-use broker_core::names::Names;
-use broker_core::produce::{Pending, WaiterId};
-use broker_core::producer_ids::ProducerIds;
-use broker_core::proposals::Proposals;
-use broker_core::replica::Assignment;
-use broker_core::transaction::{Marked, Marker};
+use broker_core::fetcher::ReplicaFetcher;
+use broker_core::follow::{self, MetadataLoader};
+use broker_core::lifecycle::{self, BrokerLifecycle};
+use broker_core::names::LogOwners;
+use broker_core::produce::{PendingProduce, WaiterId};
+use broker_core::producer_ids::ProducerIdManager;
+use broker_core::proposals::AlterPartitionManager;
+use broker_core::replica::ReplicaAssignment;
+use broker_core::transaction::{MarkerResult, TxnMarker};
 use broker_core::witness::Witness;
 use host::{SimDisk, WallMs};
 use ids::{
@@ -80,7 +80,7 @@ pub struct Config {
     /// Whether it watches its neighbours, and leaves a controller that is replaced.
     pub is_witness: bool,
     /// The times of its life.
-    pub timing: lifecycle::Timing,
+    pub timing: lifecycle::LifecycleConfig,
     /// `metadata.max.idle.interval.ms`.
     pub idle_interval: Duration,
     /// What its logs are configured with.
@@ -124,9 +124,9 @@ enum Later {
     /// A post has waited long enough for the in-sync replicas.
     GroupPatience(WaiterId),
     /// A marker reaches the log.
-    Mark(CallKey, PartitionId, Marker),
+    Mark(CallKey, PartitionId, TxnMarker),
     /// A post hears of markers that went to nobody.
-    Marked((PartitionId, LeaderEpoch), Marked),
+    Marked((PartitionId, LeaderEpoch), MarkerResult),
 }
 
 /// A broker's process.
@@ -142,9 +142,9 @@ pub struct Broker {
     /// Directories whose disks have no room, and of which of them the controllers are told.
     full: BTreeSet<dirs::Place>,
     told_full: BTreeSet<dirs::Place>,
-    lifecycle: Lifecycle,
+    lifecycle: BrokerLifecycle,
     last_epoch: Option<BrokerEpoch>,
-    follower: Follower,
+    follower: MetadataLoader,
     witness: Witness,
     testimony: Vec<WitnessReport>,
     /// The image that each lane has carried out.
@@ -154,12 +154,12 @@ pub struct Broker {
     /// When each lane is free to take in the next.
     lanes_free_at: Vec<Duration>,
     hosted: BTreeMap<PartitionId, Hosted>,
-    owners: Names<TopicPartition>,
+    owners: LogOwners<TopicPartition>,
     /// Partitions whose log found no room, and what the image said of them.
-    unopened: BTreeMap<PartitionId, (Assignment, Arc<Image>)>,
-    fetchers: BTreeMap<BrokerId, Fetcher>,
-    proposals: Proposals,
-    producer_ids: ProducerIds,
+    unopened: BTreeMap<PartitionId, (ReplicaAssignment, Arc<Image>)>,
+    fetchers: BTreeMap<BrokerId, ReplicaFetcher>,
+    proposals: AlterPartitionManager,
+    producer_ids: ProducerIdManager,
     errands: BTreeMap<CallKey, Errand>,
     session: Option<StreamKey>,
     follow_stream: Option<(StreamKey, follow::StreamId)>,
@@ -170,7 +170,7 @@ pub struct Broker {
     connections: BTreeMap<StreamKey, Connection>,
     waiters: BTreeMap<WaiterId, Place>,
     /// Produce requests that wait for replicas, with the offset of their first record and the one behind their last.
-    pendings: BTreeMap<Place, (Pending, Offset, Offset)>,
+    pendings: BTreeMap<Place, (PendingProduce, Offset, Offset)>,
     /// Markers that do, and who asked for them.
     marking: BTreeMap<WaiterId, CallKey>,
     next_waiter: u64,
@@ -220,7 +220,7 @@ impl Broker {
             boot,
         };
         let cluster = Some(CLUSTER.to_owned());
-        let follower = Follower::new(cluster, lanes, config.idle_interval, Moment::START);
+        let follower = MetadataLoader::new(cluster, lanes, config.idle_interval, Moment::START);
         Ok(Self {
             groups: (config.groups.clone()).map(|it| Groups::new(it, &format!("{incarnation:?}"))),
             incarnation,
@@ -230,20 +230,20 @@ impl Broker {
             failed: Vec::new(),
             full: BTreeSet::new(),
             told_full: BTreeSet::new(),
-            lifecycle: Lifecycle::new(config.timing, Moment::START),
+            lifecycle: BrokerLifecycle::new(config.timing, Moment::START),
             last_epoch: None,
             witness: Witness::new(config.me, config.timing.session_timeout, Moment::START),
             testimony: Vec::new(),
-            follower: follower.of_process(config.me, id),
+            follower: follower.with_incarnation(config.me, id),
             lanes: vec![Arc::default(); lanes.get()],
             applied: Arc::default(),
             lanes_free_at: vec![now; lanes.get()],
             hosted: BTreeMap::new(),
-            owners: Names::default(),
+            owners: LogOwners::default(),
             unopened: BTreeMap::new(),
             fetchers: BTreeMap::new(),
-            proposals: Proposals::default(),
-            producer_ids: ProducerIds::default(),
+            proposals: AlterPartitionManager::default(),
+            producer_ids: ProducerIdManager::default(),
             errands: BTreeMap::new(),
             session: None,
             follow_stream: None,
@@ -342,7 +342,7 @@ impl Broker {
     }
 
     /// Where it is in its life.
-    pub fn phase(&self) -> &lifecycle::Phase {
+    pub fn phase(&self) -> &lifecycle::BrokerState {
         self.lifecycle.phase()
     }
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::fetch::Wake;
+use broker_core::fetch::WakeReason;
 use broker_core::lanes;
-use broker_core::names::{self, Lies};
-use broker_core::offsets::{HighWatermark, LogEnd, LogFacts, LogStart};
-use broker_core::replica::{Assignment, Effect, Proposal, Replica, Role};
+use broker_core::names::{self, ExistingLog};
+use broker_core::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
+use broker_core::replica::{Effect, IsrProposal, Replica, ReplicaAssignment, Role};
 use ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
 use partition_log::{Log, LogConfig, LogDir, LogFault, SyncAction, SyncJob, TopicPartition};
@@ -28,7 +28,7 @@ impl Broker {
     pub(super) fn assigned(
         &mut self,
         at: At,
-        assignment: Assignment,
+        assignment: ReplicaAssignment,
         image: &Arc<Image>,
         out: &mut Vec<Output>,
     ) {
@@ -37,8 +37,8 @@ impl Broker {
         let Some(hosted) = self.hosted.get_mut(&partition) else {
             return self.open(at, assignment, image, out);
         };
-        if let Role::Leading(_) = hosted.replica.role()
-            && !assignment.is_led_by_me()
+        if let Role::Leader(_) = hosted.replica.role()
+            && !assignment.is_local_leader()
         {
             hosted.deposed = Some(hosted.replica.assignment().state.leader_epoch);
         }
@@ -46,9 +46,9 @@ impl Broker {
         let Some(hosted) = self.hosted.get_mut(&partition) else {
             return;
         };
-        let effects = hosted.replica.assigned(assignment, now);
-        if !matches!(hosted.replica.role(), Role::Leading(_)) {
-            self.proposals.withdraw(partition);
+        let effects = hosted.replica.apply_assignment(assignment, now);
+        if !matches!(hosted.replica.role(), Role::Leader(_)) {
+            self.proposals.cancel(partition);
         }
         self.carry_out(at, partition, effects, out);
     }
@@ -64,7 +64,7 @@ impl Broker {
         }
     }
 
-    fn open(&mut self, at: At, assignment: Assignment, image: &Arc<Image>, out: &mut Vec<Output>) {
+    fn open(&mut self, at: At, assignment: ReplicaAssignment, image: &Arc<Image>, out: &mut Vec<Output>) {
         let (partition, now) = (assignment.partition, self.now(at));
         let Some(topic) = image.topics.get(&partition.topic) else {
             return;
@@ -91,13 +91,13 @@ impl Broker {
             Err(fault) => return self.fail(format!("{name} cannot be opened: {fault}"), out),
         };
         let bounds = log.bounds();
-        let facts = LogFacts::recovered(
+        let facts = LogOffsets::recovered(
             LogStart(bounds.log_start),
             LogEnd(bounds.log_end),
             HighWatermark(bounds.high_watermark),
         );
         let in_sync_seen = assignment.state.isr.len();
-        let (replica, effects) = Replica::opened(assignment, facts, self.config.lag_max, now);
+        let (replica, effects) = Replica::open(assignment, facts, self.config.lag_max, now);
         let mut hosted = Hosted {
             name,
             replica,
@@ -107,8 +107,8 @@ impl Broker {
             told_below: Offset(0),
             in_sync_seen,
         };
-        hosted.publish(facts.watermark);
-        let news = hosted.news_below(facts.watermark.0);
+        hosted.publish(facts.high_watermark);
+        let news = hosted.news_below(facts.high_watermark.0);
         out.push(Output::Fact(Fact::Opened {
             by: self.incarnation,
             registered: self.id,
@@ -125,7 +125,7 @@ impl Broker {
     pub(super) fn set_strays_aside(&mut self, image: &Image, out: &mut Vec<Output>) {
         for name in self.dirs.partitions() {
             let index = PartitionIndex(name.partition);
-            if lanes::stray(image, &name.topic, index, self.config.me).is_some() {
+            if lanes::stray_reason(image, &name.topic, index, self.config.me).is_some() {
                 out.push(Output::Mark(Mark::StrayFound));
                 let place = self.dirs.holding(&name).expect("it was found there");
                 if let Err(fault) = self.dirs.take_name(&name, LogDir::rename_to_stray) {
@@ -144,7 +144,7 @@ impl Broker {
         out: &mut Vec<Output>,
     ) -> Result<(Log, Place), LogFault> {
         let (topic, wall) = (partition.topic, Self::wall(at));
-        if self.owners.is_taken_from(name, topic) {
+        if self.owners.is_owned_by_other(name, topic) {
             // The next process removes the files.
             self.dirs.take_name(name, LogDir::delete_partition)?;
         } else if let Some(place) = self.dirs.holding(name) {
@@ -153,19 +153,19 @@ impl Broker {
                 out.push(Output::Mark(Mark::TailLost));
             }
             let found = log.topic_id();
-            match names::lies_there(found, log.log_end().0 == 0, topic) {
-                Lies::Own => {
+            match names::classify_existing_log(found, log.log_end().0 == 0, topic) {
+                ExistingLog::SameTopic => {
                     // What is appended to a log that lost its tail is not durable yet.
                     self.dirs
                         .lower_recovery_point(name, place, log.recovery_point())?;
-                    self.owners.opened(name.clone(), topic);
+                    self.owners.claim(name.clone(), topic);
                     return Ok((log, place));
                 }
-                Lies::Bare => {
+                ExistingLog::Uninitialized => {
                     drop(log);
                     self.dirs.delete(name)?;
                 }
-                Lies::Other => {
+                ExistingLog::OtherTopic => {
                     drop(log);
                     self.dirs.take_name(name, LogDir::rename_to_stray)?;
                 }
@@ -173,7 +173,7 @@ impl Broker {
         }
         let place = self.dirs.choose(assigned);
         let log = self.dirs.create_log(name, place, config, topic, wall)?;
-        self.owners.opened(name.clone(), topic);
+        self.owners.claim(name.clone(), topic);
         Ok((log, place))
     }
 
@@ -181,7 +181,7 @@ impl Broker {
     /// went with the name, and the disk is well.
     pub(super) fn has_name(&self, partition: PartitionId) -> bool {
         let hosted = self.hosted.get(&partition);
-        hosted.is_some_and(|hosted| self.owners.has(&hosted.name, partition.topic))
+        hosted.is_some_and(|hosted| self.owners.is_owned_by(&hosted.name, partition.topic))
     }
 
     /// The log of a partition failed.
@@ -201,14 +201,14 @@ impl Broker {
     /// The replica leaves this broker.
     pub(super) fn delete(&mut self, at: At, partition: PartitionId, out: &mut Vec<Output>) {
         self.unopened.remove(&partition);
-        self.proposals.withdraw(partition);
+        self.proposals.cancel(partition);
         let Some(hosted) = self.hosted.remove(&partition) else {
             return;
         };
-        let effects = hosted.replica.removed();
+        let effects = hosted.replica.remove();
         drop(hosted.log);
         self.carry_out(at, partition, effects, out);
-        if !self.owners.give_up(&hosted.name, partition.topic) {
+        if !self.owners.release(&hosted.name, partition.topic) {
             return;
         }
         if let Err(fault) = self.dirs.delete(&hosted.name) {
@@ -238,9 +238,9 @@ impl Broker {
                     self.start_fetching(at, partition, leader, leader_epoch);
                 }
                 Effect::StopFetching => self.stop_fetching(partition),
-                Effect::WatermarkMoved { to } => {
+                Effect::HighWatermarkMoved { to } => {
                     self.watermark_moved(partition, to, out);
-                    self.wake(at, partition, Wake::WatermarkMoved, out);
+                    self.wake(at, partition, WakeReason::HighWatermarkMoved, out);
                     self.look_at_posts(at, partition, out);
                 }
                 Effect::LogStartMoved { to } => {
@@ -253,10 +253,10 @@ impl Broker {
                     self.tell_joining(&proposal, out);
                     self.proposals.submit(proposal);
                 }
-                Effect::InSyncChanged { in_sync } => self.in_sync_changed(partition, &in_sync, out),
+                Effect::IsrChanged { isr: in_sync } => self.in_sync_changed(partition, &in_sync, out),
                 Effect::Completed { waiter, outcome } => self.completed(at, waiter, outcome, out),
                 Effect::RoleChanged => {
-                    self.wake(at, partition, Wake::RoleChanged, out);
+                    self.wake(at, partition, WakeReason::RoleChanged, out);
                     self.look_at_posts(at, partition, out);
                 }
             }
@@ -291,11 +291,11 @@ impl Broker {
         hosted.publish(to);
         let news = hosted.news_below(to.0);
         let in_sync = match hosted.replica.role() {
-            Role::Leading(leading) => {
-                let min = hosted.replica.assignment().min_in_sync.0;
-                Some((leading.in_sync().members().len(), min))
+            Role::Leader(leading) => {
+                let min = hosted.replica.assignment().min_isr.0;
+                Some((leading.isr().members().len(), min))
             }
-            Role::Following(_) | Role::Offline(_) => None,
+            Role::Follower(_) | Role::Offline(_) => None,
         };
         out.push(Output::Fact(Fact::WatermarkMoved {
             by,
@@ -329,18 +329,18 @@ impl Broker {
     }
 
     /// Tells the judges who is to join an in-sync set, and what the leader knows of its log.
-    fn tell_joining(&self, proposal: &Proposal, out: &mut Vec<Output>) {
+    fn tell_joining(&self, proposal: &IsrProposal, out: &mut Vec<Output>) {
         let (by, partition) = (self.incarnation, proposal.partition);
         let hosted = self.hosted.get(&partition).map(|hosted| hosted.replica.role());
-        let Some(Role::Leading(leading)) = hosted else {
+        let Some(Role::Leader(leading)) = hosted else {
             return;
         };
-        let (watermark, epoch_start) = (leading.log().watermark.0, leading.epoch_start().0);
-        for member in proposal.in_sync.iter().map(|member| member.broker) {
+        let (watermark, epoch_start) = (leading.log().high_watermark.0, leading.epoch_start().0);
+        for member in proposal.isr.iter().map(|member| member.broker) {
             let Some(progress) = leading.followers().get(&member) else {
                 continue;
             };
-            if leading.in_sync().members().contains(&member) {
+            if leading.isr().members().contains(&member) {
                 continue;
             }
             let log_end = progress.log_end.map(|end| end.0);
@@ -445,8 +445,8 @@ impl Broker {
 
     pub(super) fn leave_service(&mut self, at: At, partition: PartitionId, out: &mut Vec<Output>) {
         if let Some(hosted) = self.hosted.get_mut(&partition) {
-            let effects = hosted.replica.log_failed();
-            self.proposals.withdraw(partition);
+            let effects = hosted.replica.on_log_failed();
+            self.proposals.cancel(partition);
             self.carry_out(at, partition, effects, out);
         }
     }

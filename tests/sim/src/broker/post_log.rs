@@ -2,10 +2,10 @@
 //!
 //! Must not: append, or decide.
 
-use broker_core::coordinator::{self, Entry, Kind, Record, Settings, Shard};
-use broker_core::offsets::{LogEnd, LogFacts, LogStart};
+use broker_core::coordinator::{self, CoordinatorType, Record, Settings, Shard, WriteEntry};
+use broker_core::offsets::{LogEnd, LogOffsets, LogStart};
 use broker_core::shard::WriteId;
-use broker_core::transaction::{Decision, Marker, Version};
+use broker_core::transaction::{TransactionVersion, TxnMarker, TxnResult};
 use bytes::Bytes;
 use ids::{PartitionId, PartitionIndex, ProducerId};
 use partition_log::{EpochPolicy, FirstBatch, LogFault, ReadError, TxnAppend, VerificationGuard};
@@ -20,18 +20,18 @@ use crate::fact::OffsetKey;
 /// A decompressed batch of this simulation is far smaller.
 const BODY_BYTES_MAX: usize = 1 << 20;
 
-pub(super) fn epochs(version: Version) -> EpochPolicy {
+pub(super) fn epochs(version: TransactionVersion) -> EpochPolicy {
     match version {
-        Version::Zero | Version::One => EpochPolicy::Kept,
-        Version::Two => EpochPolicy::Bumped,
+        TransactionVersion::Zero | TransactionVersion::One => EpochPolicy::Kept,
+        TransactionVersion::Two => EpochPolicy::Bumped,
     }
 }
 
-pub(super) fn of_marker(marker: Marker, wall_ms: i64) -> (Batch, TxnAppend) {
+pub(super) fn of_marker(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend) {
     let written = wire::batch::EndTxnMarker {
         producer_id: marker.producer.id.0,
         producer_epoch: marker.producer.epoch,
-        committed: marker.decision == Decision::Commit,
+        committed: marker.txn_result == TxnResult::Commit,
         coordinator_epoch: marker.coordinator_epoch.0,
     };
     (
@@ -41,19 +41,19 @@ pub(super) fn of_marker(marker: Marker, wall_ms: i64) -> (Batch, TxnAppend) {
 }
 
 /// Records that follow each other share a batch: a write is in the log with all of its records or with none.
-pub(super) fn batches(outgoing: &[(WriteId, Entry)], wall_ms: i64) -> Vec<Built> {
-    let is_plain = |(_, entry): &(WriteId, Entry)| matches!(entry, Entry::Records(_));
+pub(super) fn batches(outgoing: &[(WriteId, WriteEntry)], wall_ms: i64) -> Vec<Built> {
+    let is_plain = |(_, entry): &(WriteId, WriteEntry)| matches!(entry, WriteEntry::Records(_));
     let runs = outgoing.chunk_by(|one, next| is_plain(one) && is_plain(next));
     runs.map(|run| built(run, wall_ms)).collect()
 }
 
-fn built(run: &[(WriteId, Entry)], wall_ms: i64) -> Built {
+fn built(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> Built {
     let writes = run.iter().map(|(write, _)| *write).collect();
     let (mut builder, mut transaction, mut offsets) = (BatchBuilder::new(Codec::None), None, Vec::new());
     for (_, entry) in run {
         let records = match entry {
-            Entry::Records(records) => records,
-            Entry::Staged(staging, records) => {
+            WriteEntry::Records(records) => records,
+            WriteEntry::TxnOffsets(staging, records) => {
                 builder = builder.transactional().producer(ProducerState {
                     id: staging.producer.id.0,
                     epoch: staging.producer.epoch,
@@ -64,7 +64,7 @@ fn built(run: &[(WriteId, Entry)], wall_ms: i64) -> Built {
                     .map(|guard| TxnAppend::Records(VerificationGuard(guard.0)));
                 records
             }
-            Entry::Marker(marker) => {
+            WriteEntry::Marker(marker) => {
                 let (batch, part) = of_marker(*marker, wall_ms);
                 let transaction = Some(part);
                 return Built {
@@ -124,12 +124,12 @@ pub(super) enum Unread {
 }
 
 /// Reads the log of a post up to where it must be committed.
-pub(super) fn read(hosted: &Hosted, kind: Kind, settings: Settings) -> Result<Loading, Unread> {
+pub(super) fn read(hosted: &Hosted, kind: CoordinatorType, settings: Settings) -> Result<Loading, Unread> {
     let (view, bounds) = (hosted.log.view(), hosted.log.bounds());
-    let end = coordinator::load_end(LogFacts {
+    let end = coordinator::load_end_offset(LogOffsets {
         start: LogStart(bounds.log_start),
         end: LogEnd(bounds.log_end),
-        watermark: hosted.watermark(),
+        high_watermark: hosted.watermark(),
     });
     let (mut shard, mut from) = (Shard::new(kind, settings), bounds.log_start);
     while from < end {
@@ -148,14 +148,14 @@ pub(super) fn read(hosted: &Hosted, kind: Kind, settings: Settings) -> Result<Lo
 }
 
 /// Takes in whole batches; gives the offset behind them.
-fn replay(bytes: Bytes, kind: Kind, shard: &mut Shard) -> Option<ids::Offset> {
+fn replay(bytes: Bytes, kind: CoordinatorType, shard: &mut Shard) -> Option<ids::Offset> {
     let mut end = None;
     for batch in Batches::new(bytes) {
         let batch = batch.ok().filter(|batch| batch.check().is_ok())?;
         end = Some(ids::Offset(batch.header.last_offset() + 1));
         let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
         if let Some(marker) = wire::batch::EndTxnMarker::from_batch(&batch) {
-            shard.replay_marker(producer, Decision::of(marker.committed));
+            shard.replay_marker(producer, TxnResult::from_committed(marker.committed));
         }
         if batch.header.record_count == 0 || attributes.is_control() {
             continue;
@@ -164,8 +164,8 @@ fn replay(bytes: Bytes, kind: Kind, shard: &mut Shard) -> Option<ids::Offset> {
         for record in batch.records(&body) {
             let record = record.ok()?;
             let record = match kind {
-                Kind::Groups => Record::Group(group_log::decode(record.key?, record.value)?),
-                Kind::Transactions => {
+                CoordinatorType::Groups => Record::Group(group_log::decode(record.key?, record.value)?),
+                CoordinatorType::Transactions => {
                     Record::Transaction(transaction_log::decode(record.key?, record.value)?)
                 }
             };

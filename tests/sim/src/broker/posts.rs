@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{Entry, Kind, Post, Posts, Settings, Shard};
+use broker_core::coordinator::{
+    CoordinatorContext, CoordinatorContexts, CoordinatorType, Settings, Shard, WriteEntry,
+};
 use broker_core::produce::WaiterId;
 use broker_core::shard::{ReplyId, WriteId};
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
@@ -31,7 +33,7 @@ pub struct GroupConfig {
 /// The coordinator's part of a process.
 pub(super) struct Groups {
     pub config: GroupConfig,
-    pub posts: Posts,
+    pub posts: CoordinatorContexts,
     /// The image that was last looked at for posts.
     pub seen: Arc<Image>,
     pub slots: BTreeMap<PartitionId, Slot>,
@@ -44,12 +46,12 @@ pub(super) struct Groups {
 
 /// A partition that this broker leads.
 pub(super) struct Slot {
-    pub kind: Kind,
-    pub post: Post,
+    pub kind: CoordinatorType,
+    pub post: CoordinatorContext,
     pub loading: Option<Loading>,
     pub waiting: BTreeMap<ReplyId, Asker>,
     /// What is to be appended.
-    pub outgoing: Vec<(WriteId, Entry)>,
+    pub outgoing: Vec<(WriteId, WriteEntry)>,
     /// What is in the log, and nobody waits for any longer.
     pub overdue: Vec<Following>,
 }
@@ -97,7 +99,7 @@ pub(super) struct Built {
 impl Groups {
     pub fn new(config: GroupConfig, process: &str) -> Self {
         Self {
-            posts: Posts::default(),
+            posts: CoordinatorContexts::default(),
             seen: Arc::default(),
             slots: BTreeMap::new(),
             following: BTreeMap::new(),
@@ -118,6 +120,6 @@ impl Groups {
     pub fn under(&mut self, place: PartitionId, under: LeaderEpoch) -> Option<&mut Slot> {
         self.slots
             .get_mut(&place)
-            .filter(|slot| slot.post.under() == under)
+            .filter(|slot| slot.post.leader_epoch() == under)
     }
 }

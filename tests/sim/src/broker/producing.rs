@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use broker_core::fetch::Wake;
-use broker_core::hints::{self, Arrival};
+use broker_core::fetch::WakeReason;
+use broker_core::hints::{self, ProduceRouting};
 use broker_core::offsets::LogEnd;
-use broker_core::pipeline::{Effect, Ending, Event, Kind, Limits, Overlap, Pipeline};
-use broker_core::produce::{Acks, Pending, ProduceRefusal, Verdict, WaitOutcome, WaiterId};
+use broker_core::pipeline::{
+    Effect, Event, Pipeline, PipelineLimits, Pipelining, RequestKind, RequestOutcome,
+};
+use broker_core::produce::{Acks, PendingProduce, ProduceRefusal, ProduceStatus, WaitOutcome, WaiterId};
 use ids::{Moment, Offset, PartitionId};
 use partition_log::{
     AppendError, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, ProduceVersionLimits,
@@ -29,7 +31,7 @@ const TIMEOUT: Duration = Duration::from_millis(1500);
 impl Broker {
     pub(super) fn client_connected(&mut self, key: StreamKey, _out: &mut Vec<Output>) {
         let connection = Connection {
-            pipeline: Pipeline::new(Overlap::Produce(Limits::default())),
+            pipeline: Pipeline::new(Pipelining::Produce(PipelineLimits::default())),
             socket: VecDeque::new(),
             requests: BTreeMap::new(),
             answers: BTreeMap::new(),
@@ -72,12 +74,12 @@ impl Broker {
     fn read_socket(&mut self, at: At, key: StreamKey, out: &mut Vec<Output>) {
         let arrived = self.now(at);
         while let Some(connection) = self.connections.get_mut(&key)
-            && connection.pipeline.wants_request()
+            && connection.pipeline.can_read_request()
             && let Some(request) = connection.socket.pop_front()
         {
             let (kind, bytes) = match &request.what {
-                ClientAsk::Produce { batch, .. } => (Kind::Produce, batch.len()),
-                _ => (Kind::Barrier, 100),
+                ClientAsk::Produce { batch, .. } => (RequestKind::Produce, batch.len()),
+                _ => (RequestKind::Barrier, 100),
             };
             connection
                 .requests
@@ -156,7 +158,7 @@ impl Broker {
         self.step_pipeline(
             at,
             place.connection,
-            Event::Ended(place.request, Ending::Answer),
+            Event::Completed(place.request, RequestOutcome::Respond),
             out,
         );
     }
@@ -219,7 +221,7 @@ impl Broker {
             }
             ClientAsk::ProducerId => {
                 let now = self.now(at);
-                let (id, effect) = self.producer_ids.take(now);
+                let (id, effect) = self.producer_ids.generate(now);
                 if effect.is_some() {
                     self.ask_for_producer_ids(at, out);
                 }
@@ -269,14 +271,14 @@ impl Broker {
         let now = self.now(at);
         let deposed = self.hosted.get(&held.partition).and_then(|hosted| hosted.deposed);
         let image = self.image();
-        match hints::arrival(image, held.partition, self.config.me, deposed, held.arrived, now) {
-            Arrival::Lead => {
+        match hints::route_produce(image, held.partition, self.config.me, deposed, held.arrived, now) {
+            ProduceRouting::Accept => {
                 let due = self.write_at(at);
                 self.later.put(due, Later::Produce(held.place, None));
             }
-            Arrival::Hold { until } => self.held.push(Held { until, ..held }),
-            Arrival::Refuse(_) => self.refuse(at, held.place, ClientError::NotLeader, out),
-            Arrival::Unknown => {
+            ProduceRouting::Delay { until } => self.held.push(Held { until, ..held }),
+            ProduceRouting::Reject(_) => self.refuse(at, held.place, ClientError::NotLeader, out),
+            ProduceRouting::UnknownPartition => {
                 self.refuse(at, held.place, ClientError::TryAgain("no such partition"), out);
             }
         }
@@ -312,7 +314,7 @@ impl Broker {
         };
         let leader_epoch = match hosted
             .replica
-            .admits(Acks::All, || hosted.log.is_duplicate(&batch))
+            .validate_append(Acks::All, || hosted.log.is_duplicate(&batch))
         {
             Ok(epoch) => epoch,
             Err(refusal) => return self.refuse(at, place, not_admitted(&refusal, out), out),
@@ -372,7 +374,7 @@ impl Broker {
         let now = self.now(at);
         let waiter = WaiterId(self.next_waiter);
         self.next_waiter += 1;
-        let mut pending = Pending::until(now.after(TIMEOUT));
+        let mut pending = PendingProduce::with_deadline(now.after(TIMEOUT));
         pending.wait_for(waiter, partition);
         self.pendings.insert(place, (pending, first, required));
         self.waiters.insert(waiter, place);
@@ -381,9 +383,9 @@ impl Broker {
         };
         // Whoever waits is known before the watermark moves over what was appended.
         if outcome == AppendOutcome::Written {
-            let grown = hosted.replica.appended(LogEnd(required), now);
+            let grown = hosted.replica.on_appended(LogEnd(required), now);
             self.carry_out(at, partition, grown, out);
-            self.wake(at, partition, Wake::Appended, out);
+            self.wake(at, partition, WakeReason::Appended, out);
         }
         self.step_pipeline(at, place.connection, Event::Appended(place.request), out);
         let Some(hosted) = self.hosted.get_mut(&partition) else {
@@ -391,7 +393,7 @@ impl Broker {
         };
         let effects = match outcome {
             AppendOutcome::Written => hosted.replica.await_replication(waiter, required),
-            AppendOutcome::Duplicate => hosted.replica.await_replication_again(waiter, required),
+            AppendOutcome::Duplicate => hosted.replica.await_duplicate_replication(waiter, required),
         };
         self.carry_out(at, partition, effects, out);
     }
@@ -415,7 +417,7 @@ impl Broker {
         let Some((pending, ..)) = self.pendings.get_mut(&place) else {
             return;
         };
-        if pending.completed(waiter, outcome) == Verdict::Answer {
+        if pending.on_completed(waiter, outcome) == ProduceStatus::Complete {
             self.answer_produce(at, place, out);
         }
     }
@@ -459,7 +461,7 @@ impl Broker {
             for (partition, waiter) in pending.expire(now) {
                 self.waiters.remove(&waiter);
                 if let Some(hosted) = self.hosted.get_mut(&partition) {
-                    hosted.replica.forget(waiter);
+                    hosted.replica.cancel_waiter(waiter);
                 }
             }
             self.answer_produce(at, place, out);

@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use broker_core::fetch::{self, Bound, Claim, FetchRefusal, Isolation, LeaderHint, Origin, Reader, Wake};
-use broker_core::fetcher::{Failure, Fetch};
-use broker_core::offsets::{EpochEnd, HighWatermark, LogEnd, LogStart};
-use broker_core::replica::{FollowerFetch, Serving};
+use broker_core::fetch::{
+    self, ClientMetadata, ExpectedPartition, FetchClient, FetchIsolation, FetchRefusal, IsolationLevel,
+    LeaderHint, WakeReason,
+};
+use broker_core::fetcher::{PartitionError, PartitionFetch};
+use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
+use broker_core::replica::{FollowerFetch, ServingState};
 use broker_core::transaction::Request;
 use bytes::Bytes;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
@@ -25,7 +28,7 @@ const PARTITION_BYTES_MAX: u32 = 1024;
 
 impl Broker {
     /// Lets the fetches that wait for this look again.
-    pub(super) fn wake(&mut self, at: At, partition: PartitionId, wake: Wake, out: &mut Vec<Output>) {
+    pub(super) fn wake(&mut self, at: At, partition: PartitionId, wake: WakeReason, out: &mut Vec<Output>) {
         let (woken, still) = std::mem::take(&mut self.parked)
             .into_iter()
             .partition(|parked| parked.is_woken(partition, wake));
@@ -111,16 +114,16 @@ impl Broker {
         &self,
         partition: PartitionId,
         epoch: LeaderEpoch,
-    ) -> Option<broker_core::offsets::LogFacts> {
+    ) -> Option<broker_core::offsets::LogOffsets> {
         let view = self.hosted.get(&partition)?.replica.view();
         let hint = LeaderHint {
             leader: view.leader,
             epoch: view.leader_epoch,
         };
-        fetch::check_epoch(Some(epoch), hint).ok()?;
+        fetch::check_leader_epoch(Some(epoch), hint).ok()?;
         match view.serving {
-            Serving::Leader { log, .. } => Some(log),
-            Serving::Follower { .. } | Serving::Offline => None,
+            ServingState::Leader { log, .. } => Some(log),
+            ServingState::Follower { .. } | ServingState::Offline => None,
         }
     }
 
@@ -129,15 +132,16 @@ impl Broker {
         (partition, offset, leader_epoch, isolation): Consume,
     ) -> Result<Fetched, ClientError> {
         let hosted = self.hosted.get(&partition).ok_or(ClientError::NotLeader)?;
-        let reader = Reader::Consumer {
-            origin: Origin::Known,
+        let reader = FetchClient::Consumer {
+            client_metadata: ClientMetadata::Present,
             isolation,
         };
-        let claim = Claim {
+        let claim = ExpectedPartition {
             leader_epoch,
             topic: Some(partition.topic),
         };
-        let admitted = fetch::admit(&hosted.replica.view(), hosted.replica.assignment(), reader, claim);
+        let admitted =
+            fetch::validate_fetch(&hosted.replica.view(), hosted.replica.assignment(), reader, claim);
         let bound = admitted.map_err(|refusal| match refusal {
             FetchRefusal::FencedLeaderEpoch { .. } | FetchRefusal::UnknownLeaderEpoch { .. } => {
                 ClientError::OtherEpoch
@@ -147,17 +151,17 @@ impl Broker {
         })?;
         let bounds = hosted.log.bounds();
         let (start, end) = (LogStart(bounds.log_start), LogEnd(bounds.log_end));
-        fetch::check_range(offset, start, end).map_err(|_| ClientError::OutOfRange)?;
+        fetch::check_offset_range(offset, start, end).map_err(|_| ClientError::OutOfRange)?;
         let watermark = bounds.high_watermark;
         let upto = match bound {
-            Bound::LogEnd => end.0,
-            Bound::Watermark => watermark,
-            Bound::LastStable => bounds.last_stable,
+            FetchIsolation::LogEnd => end.0,
+            FetchIsolation::HighWatermark => watermark,
+            FetchIsolation::LastStable => bounds.last_stable,
         };
         let view = hosted.log.view();
         let slice = slice(&view, offset, upto);
         let aborted = match &slice {
-            Some(slice) if isolation == Isolation::ReadCommitted => {
+            Some(slice) if isolation == IsolationLevel::ReadCommitted => {
                 view.aborted_in_slice(slice, offset, upto)
             }
             _ => Ok(Vec::new()),
@@ -175,7 +179,7 @@ impl Broker {
         at: At,
         follower: BrokerId,
         epoch: Option<BrokerEpoch>,
-        fetches: &[(PartitionId, Fetch)],
+        fetches: &[(PartitionId, PartitionFetch)],
         out: &mut Vec<Output>,
     ) -> BTreeMap<PartitionId, FollowerAnswer> {
         let mut answers = BTreeMap::new();
@@ -191,32 +195,32 @@ impl Broker {
         at: At,
         (follower, epoch): (BrokerId, Option<BrokerEpoch>),
         partition: PartitionId,
-        fetch: &Fetch,
+        fetch: &PartitionFetch,
         out: &mut Vec<Output>,
-    ) -> Result<FollowerAnswer, Failure> {
+    ) -> Result<FollowerAnswer, PartitionError> {
         let now = self.now(at);
-        let hosted = self.hosted.get_mut(&partition).ok_or(Failure::Passing)?;
+        let hosted = self.hosted.get_mut(&partition).ok_or(PartitionError::Retriable)?;
         let (view, assignment) = (hosted.replica.view(), hosted.replica.assignment());
-        let claim = Claim {
+        let claim = ExpectedPartition {
             leader_epoch: Some(fetch.leader_epoch),
             topic: Some(partition.topic),
         };
-        let reader = Reader::Follower { id: follower, epoch };
-        fetch::admit(&view, assignment, reader, claim).map_err(|refusal| failure(&refusal))?;
+        let reader = FetchClient::Follower { id: follower, epoch };
+        fetch::validate_fetch(&view, assignment, reader, claim).map_err(|refusal| failure(&refusal))?;
         let bounds = hosted.log.bounds();
         let (start, end) = (LogStart(bounds.log_start), LogEnd(bounds.log_end));
         if let Some(last) = fetch.last_fetched_epoch {
             let log = hosted.log.view();
             let found = match log.end_offset_for_epoch(ids::LeaderEpoch(last.0)) {
                 partition_log::EpochEnd::Undefined => None,
-                partition_log::EpochEnd::At { epoch, end } => Some(EpochEnd { epoch, end }),
+                partition_log::EpochEnd::At { epoch, end } => Some(EpochEndOffset { epoch, end }),
             };
-            let diverging = fetch::divergence(last, fetch.offset, found, start, end);
+            let diverging = fetch::diverging_epoch(last, fetch.offset, found, start, end);
             if let Some(theirs) = diverging.map_err(|refusal| failure(&refusal))? {
                 return Ok(FollowerAnswer::Diverging(theirs));
             }
         }
-        fetch::check_range(fetch.offset, start, end).map_err(|refusal| failure(&refusal))?;
+        fetch::check_offset_range(fetch.offset, start, end).map_err(|refusal| failure(&refusal))?;
         let batches = read(slice(&hosted.log.view(), fetch.offset, end.0));
         let fetched = FollowerFetch {
             leader_epoch: view.leader_epoch,
@@ -228,8 +232,8 @@ impl Broker {
         };
         let effects = hosted
             .replica
-            .follower_fetched(follower, fetched)
-            .map_err(|_| Failure::Passing)?;
+            .on_follower_fetch(follower, fetched)
+            .map_err(|_| PartitionError::Retriable)?;
         let (watermark, log_start) = (hosted.watermark(), start);
         self.carry_out(at, partition, effects, out);
         Ok(FollowerAnswer::Records {
@@ -251,10 +255,10 @@ fn read(slice: Option<FileSlice>) -> Bytes {
     bytes.map(Bytes::from).unwrap_or_default()
 }
 
-fn failure(refusal: &FetchRefusal) -> Failure {
+fn failure(refusal: &FetchRefusal) -> PartitionError {
     match refusal {
-        FetchRefusal::OffsetOutOfRange { .. } => Failure::OutOfRange,
-        FetchRefusal::FencedLeaderEpoch { .. } => Failure::FencedLeaderEpoch,
-        _ => Failure::Passing,
+        FetchRefusal::OffsetOutOfRange { .. } => PartitionError::OutOfRange,
+        FetchRefusal::FencedLeaderEpoch { .. } => PartitionError::FencedLeaderEpoch,
+        _ => PartitionError::Retriable,
     }
 }

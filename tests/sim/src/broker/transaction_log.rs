@@ -2,7 +2,9 @@
 //!
 //! Must not: decide what is written.
 
-use broker_core::transaction::{Producer, Record, State, Transaction, Version};
+use broker_core::transaction::{
+    ProducerIdAndEpoch, Record, TransactionMetadata, TransactionVersion, TxnState,
+};
 use bytes::Bytes;
 use ids::ProducerId;
 use wire::internal::transaction_log::PartitionsSchema;
@@ -35,20 +37,20 @@ pub(super) fn decode(key: &[u8], value: Option<&[u8]>) -> Option<Record> {
     Some(Record {
         id: key.transactional_id.into(),
         value,
-        level: Version::Two,
+        txn_version: TransactionVersion::Two,
     })
 }
 
-fn written(value: &Transaction) -> TransactionLogValue {
+fn written(value: &TransactionMetadata) -> TransactionLogValue {
     let partitions = value.partitions.iter().map(|(topic, index)| PartitionsSchema {
         topic: topic.as_str().to_owned(),
         partition_ids: vec![*index],
     });
-    let status = (0..).zip(State::ALL).find(|(_, state)| *state == value.state);
+    let status = (0..).zip(TxnState::ALL).find(|(_, state)| *state == value.state);
     TransactionLogValue {
         producer_id: value.producer.id.0,
-        previous_producer_id: value.previous_id.map_or(-1, |id| id.0),
-        next_producer_id: value.next_id.map_or(-1, |id| id.0),
+        previous_producer_id: value.previous_producer_id.map_or(-1, |id| id.0),
+        next_producer_id: value.next_producer_id.map_or(-1, |id| id.0),
         producer_epoch: value.producer.epoch,
         transaction_timeout_ms: value.timeout_ms,
         transaction_status: status.map_or(0, |(number, _)| number),
@@ -60,19 +62,19 @@ fn written(value: &Transaction) -> TransactionLogValue {
     }
 }
 
-fn read(value: TransactionLogValue) -> Option<Transaction> {
+fn read(value: TransactionLogValue) -> Option<TransactionMetadata> {
     let given = |number: i64| Some(number).filter(|number| *number != -1);
     let partition = |held: PartitionsSchema| Some((held.topic.into(), *held.partition_ids.first()?));
-    Some(Transaction {
-        producer: Producer {
+    Some(TransactionMetadata {
+        producer: ProducerIdAndEpoch {
             id: ProducerId(value.producer_id),
             epoch: value.producer_epoch,
         },
-        previous_id: given(value.previous_producer_id).map(ProducerId),
-        next_id: given(value.next_producer_id).map(ProducerId),
+        previous_producer_id: given(value.previous_producer_id).map(ProducerId),
+        next_producer_id: given(value.next_producer_id).map(ProducerId),
         last_epoch: None,
         timeout_ms: value.transaction_timeout_ms,
-        state: *State::ALL.get(usize::try_from(value.transaction_status).ok()?)?,
+        state: *TxnState::ALL.get(usize::try_from(value.transaction_status).ok()?)?,
         partitions: value
             .transaction_partitions?
             .into_iter()
@@ -80,6 +82,6 @@ fn read(value: TransactionLogValue) -> Option<Transaction> {
             .collect::<Option<_>>()?,
         started_ms: given(value.transaction_start_timestamp_ms),
         updated_ms: value.transaction_last_update_timestamp_ms,
-        version: Version::of(value.client_transaction_version),
+        version: TransactionVersion::from_level(value.client_transaction_version),
     })
 }

@@ -4,12 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{self, Kind, OFFSETS, Request};
-use broker_core::group::{self, Commit, CommittedOffset, Generation, Staging};
+use broker_core::coordinator::{self, CoordinatorType, GROUP_METADATA_TOPIC, Request};
+use broker_core::group::{self, CommittedOffset, Generation, OffsetCommit, TxnCommit};
 use broker_core::produce::{Acks, WaitOutcome, WaiterId};
-use broker_core::shard::Unwritten;
+use broker_core::shard::WriteError;
 use broker_core::transaction::{
-    self, Add, Adding, Answer, Marked, Marker, Marking, Refusal, TopicPartition, Version,
+    self, AddMode, AddPartitions, MarkerRequest, MarkerResult, Refusal, TopicPartition, TransactionVersion,
+    TxnMarker, TxnResponse,
 };
 use ids::{LeaderEpoch, PartitionId, PartitionIndex, ProducerId};
 use partition_log::{ProducerEpoch, TxnProducer, VerificationGuard, VerificationStatus};
@@ -44,7 +45,7 @@ impl Broker {
             epoch_policy: post_log::epochs(writer.version),
         };
         let guarded = self.hosted.get_mut(&partition).and_then(|hosted| {
-            let under = hosted.replica.admits(Acks::Leader, || false).ok()?;
+            let under = hosted.replica.validate_append(Acks::Leader, || false).ok()?;
             Some(
                 hosted
                     .log
@@ -55,17 +56,18 @@ impl Broker {
             VerificationStatus::NotRequired(guard) => return self.entered(at, place, guard, out),
             VerificationStatus::Required(guard) => guard,
         };
-        let coordinator = coordinator::place_of(&image, Kind::Transactions, writer.id.as_str());
+        let coordinator =
+            coordinator::coordinator_partition(&image, CoordinatorType::Transactions, writer.id.as_str());
         let coordinator = coordinator.and_then(|(_, state)| state.leader);
         let (Some(coordinator), Some(topic)) = (coordinator, image.topics.get(&partition.topic)) else {
             return self.verified(at, place, guard, None, out);
         };
-        let add = Add {
+        let add = AddPartitions {
             producer: writer.producer,
             partitions: vec![(topic.name.as_str().into(), partition.index.0)],
-            adding: match writer.version {
-                Version::Two => Adding::Adds(Version::Two),
-                Version::Zero | Version::One => Adding::VerifiesOnly,
+            mode: match writer.version {
+                TransactionVersion::Two => AddMode::Add(TransactionVersion::Two),
+                TransactionVersion::Zero | TransactionVersion::One => AddMode::VerifyOnly,
             },
         };
         let (call, ask) = (self.call(), Ask::Verify(writer.id.clone(), add));
@@ -83,10 +85,12 @@ impl Broker {
         out: &mut Vec<Output>,
     ) {
         let why = match told {
-            Some(Told::Verified(Some(Ok(Answer::Absent(absent))))) if absent.is_empty() => {
+            Some(Told::Verified(Some(Ok(TxnResponse::MissingPartitions(absent))))) if absent.is_empty() => {
                 return self.entered(at, place, guard, out);
             }
-            Some(Told::Verified(Some(Ok(_) | Err(Refusal::Fenced | Refusal::OtherProducerId)))) => {
+            Some(Told::Verified(Some(
+                Ok(_) | Err(Refusal::ProducerFenced | Refusal::InvalidProducerIdMapping),
+            ))) => {
                 out.push(Output::Mark(Mark::NotInTransaction));
                 ClientError::Refused("not in the transaction".to_owned())
             }
@@ -110,7 +114,12 @@ impl Broker {
 
     /// A producer commits an offset in its transaction.
     pub(super) fn stage_asked(&mut self, at: At, place: Place, stage: &Stage, out: &mut Vec<Output>) {
-        match coordinator::coordinated_by(self.image(), self.config.me, Kind::Groups, &stage.group) {
+        match coordinator::local_coordinator_partition(
+            self.image(),
+            self.config.me,
+            CoordinatorType::Groups,
+            &stage.group,
+        ) {
             Some(partition) => self.enter(at, place, (partition, 0), &stage.writer, out),
             None => self.end(
                 at,
@@ -130,21 +139,26 @@ impl Broker {
             leader_epoch: None,
             metadata: stage.commit,
         };
-        let commit = Commit {
+        let commit = OffsetCommit {
             group: stage.group.as_str().into(),
             member: group::MemberId::default(),
             instance: None,
             generation: Generation(-1),
-            stranger: group::Refusal::GroupNotFound,
+            unknown_group_error: group::Refusal::GroupNotFound,
             retention: None,
             offsets: vec![offset],
         };
-        let staging = Staging {
+        let staging = TxnCommit {
             producer: stage.writer.producer,
-            guard: Some(transaction::Guard(guard.0)),
+            guard: Some(transaction::VerificationToken(guard.0)),
         };
-        let post = coordinator::coordinated_by(self.image(), self.config.me, Kind::Groups, &stage.group);
-        let request = Request::Group(group::Request::Stage(staging, commit));
+        let post = coordinator::local_coordinator_partition(
+            self.image(),
+            self.config.me,
+            CoordinatorType::Groups,
+            &stage.group,
+        );
+        let request = Request::Group(group::Request::TxnCommit(staging, commit));
         self.ask_post(at, post, Asker::Client(place, Asked::AsItIs), request, out);
     }
 
@@ -158,9 +172,12 @@ impl Broker {
     ) {
         use transaction::Request::{Add, Describe, End, Init, List};
         let post = match &request {
-            Init(id, _) | Add(id, _) | End(id, _) | Describe(id) => {
-                coordinator::coordinated_by(self.image(), self.config.me, Kind::Transactions, id.as_str())
-            }
+            Init(id, _) | Add(id, _) | End(id, _) | Describe(id) => coordinator::local_coordinator_partition(
+                self.image(),
+                self.config.me,
+                CoordinatorType::Transactions,
+                id.as_str(),
+            ),
             List => None,
         };
         self.ask_post(at, post, asker, Request::Transaction(request), out);
@@ -171,11 +188,11 @@ impl Broker {
         &mut self,
         at: At,
         post: (PartitionId, LeaderEpoch),
-        marking: Marking,
+        marking: MarkerRequest,
         out: &mut Vec<Output>,
     ) {
         let (id, marker) = (marking.id.clone(), marking.marker);
-        let routes = transaction::routes(self.image(), marking);
+        let routes = transaction::route_markers(self.image(), marking);
         if let Some(marked) = routes.unsent {
             self.soon(at, Later::Marked(post, marked));
         }
@@ -203,12 +220,12 @@ impl Broker {
         told: Option<Told>,
         out: &mut Vec<Output>,
     ) {
-        let mut marked = Marked {
+        let mut marked = MarkerResult {
             id,
-            ..Marked::default()
+            ..MarkerResult::default()
         };
         match told {
-            Some(Told::Marked(Ok(()) | Err(Unwritten::StaleProducer))) => marked.done.push(partition),
+            Some(Told::Marked(Ok(()) | Err(WriteError::ProducerFenced))) => marked.done.push(partition),
             _ => {
                 out.push(Output::Mark(Mark::MarkerSentAgain));
                 marked.failed.push(partition);
@@ -222,7 +239,7 @@ impl Broker {
         &mut self,
         at: At,
         call: CallKey,
-        marker: Marker,
+        marker: TxnMarker,
         (topic, index): &TopicPartition,
         out: &mut Vec<Output>,
     ) {
@@ -234,7 +251,7 @@ impl Broker {
                 index: PartitionIndex(*index),
             });
         match partition {
-            Some(partition) if topic.as_str() != OFFSETS => {
+            Some(partition) if topic.as_str() != GROUP_METADATA_TOPIC => {
                 let due = self.write_at(at);
                 self.later.put(due, Later::Mark(call, partition, marker));
             }
@@ -242,7 +259,7 @@ impl Broker {
                 at,
                 post,
                 Asker::Coordinator(call),
-                Request::Group(group::Request::End(marker)),
+                Request::Group(group::Request::CompleteTxn(marker)),
                 out,
             ),
         }
@@ -254,7 +271,7 @@ impl Broker {
         at: At,
         call: CallKey,
         partition: PartitionId,
-        marker: Marker,
+        marker: TxnMarker,
         out: &mut Vec<Output>,
     ) {
         let (batch, part) = post_log::of_marker(marker, at.wall_ms);
@@ -273,7 +290,7 @@ impl Broker {
     pub(super) fn marker_completed(call: CallKey, outcome: WaitOutcome, out: &mut Vec<Output>) {
         let result = match outcome {
             WaitOutcome::Replicated => Ok(()),
-            _ => Err(Unwritten::Unavailable),
+            _ => Err(WriteError::NotEnoughReplicas),
         };
         out.push(Output::Answer(call, Told::Marked(result)));
     }

@@ -98,7 +98,7 @@ impl Process for Broker {
             Input::Asked(call, ask) => self.asked(at, call, ask, &mut out),
             Input::Answered(call, told) => self.answered(at, call, told, &mut out),
             Input::Tick => self.tick(at, &mut out),
-            Input::Stop => self.live(at, lifecycle::Event::ShutdownAsked, &mut out),
+            Input::Stop => self.live(at, lifecycle::Event::ShutdownRequested, &mut out),
             Input::Quorum(_) | Input::Wish(_) => {}
         }
         if !self.stopped {

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use broker_core::fetch::{Bound, Isolation, Wake, woken_by};
-use broker_core::fetcher::{self, Fetch};
+use broker_core::fetch::{FetchIsolation, IsolationLevel, WakeReason, should_wake};
+use broker_core::fetcher::{self, PartitionFetch};
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::pipeline::{self, Pipeline};
-use broker_core::replica::Proposal;
+use broker_core::replica::IsrProposal;
 use broker_core::transaction::{TopicPartition, TransactionalId};
 use broker_core::witness::Neighbour;
 use bytes::Bytes;
@@ -18,10 +18,10 @@ use crate::message::{CallKey, ClientAnswer, ClientRequest, StreamKey};
 
 /// A question that is open.
 pub(super) enum Errand {
-    Fetch(BrokerId, fetcher::RequestId),
+    Fetch(BrokerId, fetcher::FetchRequestId),
     LeaderEnd(BrokerId, PartitionId, LeaderEpoch),
     LeaderStart(BrokerId, PartitionId, LeaderEpoch),
-    InSync(Vec<Proposal>),
+    InSync(Vec<IsrProposal>),
     ProducerIds,
     /// Of a witness, and when it went out.
     Watch(Neighbour, Duration),
@@ -92,11 +92,16 @@ pub(super) struct Parked {
 #[derive(Clone)]
 pub(super) enum Waiting {
     Consumer(Place, Consume),
-    Follower(CallKey, BrokerId, Option<BrokerEpoch>, Vec<(PartitionId, Fetch)>),
+    Follower(
+        CallKey,
+        BrokerId,
+        Option<BrokerEpoch>,
+        Vec<(PartitionId, PartitionFetch)>,
+    ),
 }
 
 /// What a consumer wants: a partition, from where, the leader epoch that it knows, and how far.
-pub(super) type Consume = (PartitionId, Offset, Option<LeaderEpoch>, Isolation);
+pub(super) type Consume = (PartitionId, Offset, Option<LeaderEpoch>, IsolationLevel);
 
 impl Parked {
     /// Whether it came on this connection.
@@ -104,11 +109,14 @@ impl Parked {
         matches!(&self.what, Waiting::Consumer(place, _) if place.connection == connection)
     }
 
-    pub fn is_woken(&self, partition: PartitionId, wake: Wake) -> bool {
+    pub fn is_woken(&self, partition: PartitionId, wake: WakeReason) -> bool {
         match &self.what {
-            Waiting::Consumer(_, (wanted, ..)) => *wanted == partition && woken_by(wake, Bound::Watermark),
+            Waiting::Consumer(_, (wanted, ..)) => {
+                *wanted == partition && should_wake(wake, FetchIsolation::HighWatermark)
+            }
             Waiting::Follower(_, _, _, fetches) => {
-                fetches.iter().any(|(wanted, _)| *wanted == partition) && woken_by(wake, Bound::LogEnd)
+                fetches.iter().any(|(wanted, _)| *wanted == partition)
+                    && should_wake(wake, FetchIsolation::LogEnd)
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use broker_core::lifecycle::{self, Phase};
+use broker_core::lifecycle::{self, BrokerState};
 use broker_core::witness::{Effect, Event, Neighbour};
 use metadata::testimony::FailureKind;
 
@@ -19,7 +19,7 @@ impl Broker {
         let now = self.now(at);
         for effect in self.witness.step(event, now) {
             match effect {
-                Effect::Ask(neighbour) => {
+                Effect::Probe(neighbour) => {
                     let call = self.call();
                     self.errands.insert(call, Errand::Watch(neighbour, at.world));
                     out.push(Output::Ask(
@@ -29,10 +29,13 @@ impl Broker {
                         PATIENCE,
                     ));
                 }
-                Effect::Testify { testimony, is_urgent } => {
+                Effect::Report {
+                    witness_reports: testimony,
+                    is_urgent,
+                } => {
                     self.testimony = testimony;
                     if is_urgent {
-                        self.live(at, lifecycle::Event::News, out);
+                        self.live(at, lifecycle::Event::HeartbeatNeeded, out);
                     }
                 }
             }
@@ -43,7 +46,7 @@ impl Broker {
     pub(super) fn is_there(&self) -> Told {
         Told::There(matches!(
             self.phase(),
-            Phase::Running(..) | Phase::ShuttingDown { .. }
+            BrokerState::Running(..) | BrokerState::ShuttingDown { .. }
         ))
     }
 
@@ -55,11 +58,11 @@ impl Broker {
         out: &mut Vec<Output>,
     ) {
         let event = match told {
-            Some(Told::There(true)) => Event::Answered(neighbour),
+            Some(Told::There(true)) => Event::ProbeSucceeded(neighbour),
             None if asked_at + PATIENCE <= at.world => {
-                Event::Unanswered(neighbour, FailureKind::Unresponsive)
+                Event::ProbeFailed(neighbour, FailureKind::Unresponsive)
             }
-            _ => Event::Unanswered(neighbour, FailureKind::ClosedPort),
+            _ => Event::ProbeFailed(neighbour, FailureKind::ClosedPort),
         };
         self.bear_witness(at, event, out);
     }

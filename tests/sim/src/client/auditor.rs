@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use broker_core::coordinator::Kind;
-use broker_core::fetch::Isolation;
-use broker_core::group::{self, Fetch, FetchTopic, Stability};
+use broker_core::coordinator::CoordinatorType;
+use broker_core::fetch::IsolationLevel;
+use broker_core::group::{self, OffsetFetch, OffsetFetchTopic, OffsetStability};
 use ids::{BrokerId, Offset, PartitionId};
 use wire::batch::{Batches, EndTxnMarker};
 
@@ -85,13 +85,13 @@ impl Auditor {
                         partition,
                         offset: self.next(partition),
                         leader_epoch: None,
-                        isolation: Isolation::ReadCommitted,
+                        isolation: IsolationLevel::ReadCommitted,
                     };
                     (Some(partition), ask, now)
                 }
                 Look::Offset(writer) => {
                     let Some(first) = ledger.first() else { continue };
-                    let to = self.errands.place_of(Kind::Groups, &group_of(writer));
+                    let to = self.errands.place_of(CoordinatorType::Groups, &group_of(writer));
                     (to, offset_of(writer, *first), now + OFFSETS_EVERY)
                 }
             };
@@ -175,15 +175,15 @@ impl Auditor {
 }
 
 fn offset_of(writer: u32, partition: PartitionId) -> ClientAsk {
-    let topic = FetchTopic {
+    let topic = OffsetFetchTopic {
         name: LEDGER.into(),
         id: Some(partition.topic),
         partitions: vec![partition.index.0],
     };
-    let fetch = Fetch {
+    let fetch = OffsetFetch {
         group: group_of(writer).into(),
         topics: Some(vec![topic]),
-        stability: Stability::AfterPendingWrites,
+        stability: OffsetStability::RequireStable,
     };
     ClientAsk::Group(
         group_of(writer),

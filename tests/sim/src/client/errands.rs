@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use broker_core::coordinator::{self, Kind};
+use broker_core::coordinator::{self, CoordinatorType};
 use ids::{BrokerId, PartitionId};
 
 use super::links::Links;
@@ -58,9 +58,9 @@ impl<T> Errands<T> {
     }
 
     /// The partition whose leader coordinates a key.
-    pub fn place_of(&self, kind: Kind, key: &str) -> Option<PartitionId> {
+    pub fn place_of(&self, kind: CoordinatorType, key: &str) -> Option<PartitionId> {
         let partitions = self.partitions(kind.topic());
-        let place = coordinator::partition_of(key, i32::try_from(partitions.len()).ok()?)?;
+        let place = coordinator::partition_for(key, i32::try_from(partitions.len()).ok()?)?;
         partitions.get(usize::try_from(place).ok()?).copied()
     }
 

@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::coordinator::Unanswered;
+use broker_core::coordinator::CoordinatorUnavailable;
 use broker_core::group::{
-    Client, Generation, Heartbeat, Join, JoinAbilities, Joined, Leave, MemberId, NotJoined, Protocol,
-    Refusal, Reply, Request, Stability, Sync,
+    ClientInfo, Generation, GroupHeartbeat, JoinCapabilities, JoinGroup, JoinGroupError, JoinGroupResult,
+    LeaveGroup, MemberId, OffsetStability, Protocol, Refusal, Reply, Request, SyncGroup,
 };
-use broker_core::shard::Unwritten;
+use broker_core::shard::WriteError;
 use bytes::Bytes;
 use ids::{BrokerId, PartitionId};
 
@@ -149,7 +149,7 @@ impl Member {
             Stage::Joining => GroupAsk::Join(Box::new(self.join())),
             Stage::Syncing(parts) => {
                 let (member, assignments) = (self.member.clone(), parts.clone());
-                GroupAsk::Member(Request::Sync(Sync {
+                GroupAsk::Member(Request::Sync(SyncGroup {
                     group: self.group.as_str().into(),
                     member,
                     instance: None,
@@ -177,12 +177,12 @@ impl Member {
         }
     }
 
-    fn join(&self) -> Join {
-        Join {
+    fn join(&self) -> JoinGroup {
+        JoinGroup {
             group: self.group.as_str().into(),
             member: self.member.clone(),
             instance: None,
-            client: Client {
+            client: ClientInfo {
                 id: format!("client-{}", self.me),
                 host: "/sim".to_owned(),
             },
@@ -193,18 +193,18 @@ impl Member {
                 name: "in-turn".to_owned(),
                 metadata: Bytes::new(),
             }],
-            abilities: JoinAbilities {
-                joins_in_two_steps: true,
-                can_skip_assignment: true,
+            capabilities: JoinCapabilities {
+                requires_known_member_id: true,
+                supports_skip_assignment: true,
             },
-            unique: String::new(),
+            member_id_suffix: String::new(),
         }
     }
 
     fn fetch(&mut self) -> GroupAsk {
         let stability = match self.chance.per_mille(500) {
-            true => Stability::AfterPendingWrites,
-            false => Stability::Any,
+            true => OffsetStability::RequireStable,
+            false => OffsetStability::Any,
         };
         GroupAsk::Fetch(self.assigned.clone(), stability)
     }
@@ -219,7 +219,7 @@ impl Member {
         }
         if self.next_beat <= now {
             self.next_beat = now + HEARTBEAT;
-            return Some(GroupAsk::Member(Request::Heartbeat(Heartbeat {
+            return Some(GroupAsk::Member(Request::Heartbeat(GroupHeartbeat {
                 group: self.group.as_str().into(),
                 member: self.member.clone(),
                 instance: None,
@@ -262,7 +262,7 @@ impl Member {
             0 => {
                 let member = std::mem::take(&mut self.member);
                 self.stage = Stage::Joining;
-                Some(GroupAsk::Member(Request::Leave(Leave {
+                Some(GroupAsk::Member(Request::Leave(LeaveGroup {
                     group: self.group.as_str().into(),
                     members: vec![(member, None)],
                 })))
@@ -322,7 +322,7 @@ impl Member {
                 }
             }
             ClientAnswer::Group(Err(why)) => {
-                if why != Unanswered::Loading {
+                if why != CoordinatorUnavailable::LoadInProgress {
                     self.coordinator = None;
                     self.contact = self.links.any_broker();
                 }
@@ -344,14 +344,14 @@ impl Member {
     fn told(&mut self, now: Duration, reply: Reply) {
         let refused = match reply {
             Reply::Join(Ok(joined)) => return self.joined(joined),
-            Reply::Join(Err(NotJoined {
-                why: Refusal::MemberIdRequired,
+            Reply::Join(Err(JoinGroupError {
+                reason: Refusal::MemberIdRequired,
                 member,
             })) => {
                 self.member = member;
                 return;
             }
-            Reply::Join(Err(NotJoined { why, .. })) => Some(why),
+            Reply::Join(Err(JoinGroupError { reason: why, .. })) => Some(why),
             Reply::Sync(Ok(synced)) => {
                 self.assigned = parts_of(&synced.assignment);
                 self.stage = Stage::Fetching;
@@ -362,7 +362,9 @@ impl Member {
         };
         let Some(why) = refused else { return };
         match why {
-            Refusal::Unwritten(Unwritten::Elsewhere | Unwritten::Unavailable) => self.coordinator = None,
+            Refusal::WriteFailed(WriteError::NotLeader | WriteError::NotEnoughReplicas) => {
+                self.coordinator = None
+            }
             Refusal::UnknownMember | Refusal::FencedInstance => {
                 self.member = MemberId::default();
                 self.rejoin();
@@ -377,7 +379,7 @@ impl Member {
         self.has_settled = false;
     }
 
-    fn joined(&mut self, joined: Joined) {
+    fn joined(&mut self, joined: JoinGroupResult) {
         self.is_leader = joined.leader == joined.member;
         self.member = joined.member;
         self.generation = joined.generation;

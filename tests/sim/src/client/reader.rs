@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::fetch::Isolation;
+use broker_core::fetch::IsolationLevel;
 use bytes::Bytes;
 use ids::{BrokerId, Offset, PartitionId};
 use wire::batch::Batches;
@@ -119,7 +119,7 @@ impl Reader {
                     partition,
                     offset,
                     leader_epoch,
-                    isolation: Isolation::ReadUncommitted,
+                    isolation: IsolationLevel::ReadUncommitted,
                 },
                 out,
             );

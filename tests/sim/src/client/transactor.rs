@@ -8,11 +8,12 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use broker_core::coordinator::{Kind, OFFSETS};
+use broker_core::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC};
 use broker_core::group;
-use broker_core::shard::Unwritten;
+use broker_core::shard::WriteError;
 use broker_core::transaction::{
-    Add, Adding, Answer, Decision, End, Init, Producer, Refusal, Request, Timeout, TransactionalId, Version,
+    AddMode, AddPartitions, EndTxn, InitProducerId, ProducerIdAndEpoch, Refusal, Request, TransactionVersion,
+    TransactionalId, TxnResponse, TxnResult, TxnTimeout,
 };
 use ids::{BrokerId, PartitionId};
 use wire::batch::{BatchBuilder, ProducerState};
@@ -36,7 +37,7 @@ pub struct Manners {
     /// The number of its transactional id.
     pub id: u32,
     /// Which requests it speaks.
-    pub version: Version,
+    pub version: TransactionVersion,
     /// Between two transactions, at most.
     pub pause: Duration,
     /// Of a thousand transactions so many are aborted in a hurry, and a third as many left open for too long.
@@ -49,7 +50,7 @@ enum Task {
     Init,
     Add,
     Write(TransactionPart),
-    End(Decision),
+    End(TxnResult),
 }
 
 /// A transactional producer.
@@ -59,7 +60,7 @@ pub struct Transactor {
     manners: Manners,
     chance: Chance,
     errands: Errands<Task>,
-    producer: Option<Producer>,
+    producer: Option<ProducerIdAndEpoch>,
     /// Of the transaction at hand.
     parts: Vec<TransactionPart>,
     /// What is still to be done: after a pause, all of a step at once.
@@ -118,7 +119,7 @@ impl Transactor {
             self.parts.push(TransactionPart::Record(0));
         }
         let mut writes: Vec<Task> = self.parts.iter().copied().map(Task::Write).collect();
-        let is_old = self.manners.version != Version::Two;
+        let is_old = self.manners.version != TransactionVersion::Two;
         self.steps
             .push_back((pause, is_old.then_some(Task::Add).into_iter().collect()));
         let mut standstill = || match self.chance.per_mille(self.manners.careless_per_mille / 6) {
@@ -127,21 +128,25 @@ impl Transactor {
         };
         let (before_last, before_end) = (standstill(), standstill());
         if self.chance.per_mille(self.manners.careless_per_mille) {
-            writes.push(Task::End(Decision::Abort));
+            writes.push(Task::End(TxnResult::Abort));
             return self.steps.push_back((Duration::ZERO, writes));
         }
         if !before_last.is_zero() {
             self.steps.push_back((Duration::ZERO, writes.split_off(1)));
         }
-        let end = Task::End(Decision::of(self.chance.per_mille(750)));
+        let end = Task::End(TxnResult::from_committed(self.chance.per_mille(750)));
         self.steps
             .extend([(before_last, writes), (before_end, vec![end])]);
     }
 
     /// Begins the next step, once the last is done.
     fn go_on(&mut self, at: At, out: &mut Vec<Output>) {
-        let is_located = [LEDGER, OFFSETS, Kind::Transactions.topic()]
-            .map(|topic| !self.errands.partitions(topic).is_empty());
+        let is_located = [
+            LEDGER,
+            GROUP_METADATA_TOPIC,
+            CoordinatorType::Transactions.topic(),
+        ]
+        .map(|topic| !self.errands.partitions(topic).is_empty());
         let mut due = at.world;
         while self.errands.is_empty() && is_located == [true; 3] && !self.is_settled() {
             if self.steps.is_empty() {
@@ -150,7 +155,7 @@ impl Transactor {
             let (pause, tasks) = self.steps.pop_front().expect("something is planned");
             due += pause;
             for task in tasks {
-                if task == Task::End(Decision::Commit) {
+                if task == Task::End(TxnResult::Commit) {
                     let (name, parts) = (self.name, self.parts.clone());
                     out.push(Output::Fact(Fact::CommitAsked { name, parts }));
                 }
@@ -161,11 +166,15 @@ impl Transactor {
     }
 
     fn errand(&self, purpose: Task, wall_ms: i64) -> Option<Errand<Task>> {
-        let offsets = self.errands.place_of(Kind::Groups, &group_of(self.name.client))?;
+        let offsets = self
+            .errands
+            .place_of(CoordinatorType::Groups, &group_of(self.name.client))?;
         let (to, ask) = match purpose {
             Task::Write(part) => self.write(part, offsets, wall_ms)?,
             _ => {
-                let coordinator = self.errands.place_of(Kind::Transactions, self.id.as_str())?;
+                let coordinator = self
+                    .errands
+                    .place_of(CoordinatorType::Transactions, self.id.as_str())?;
                 (
                     coordinator,
                     ClientAsk::Transaction(self.request(purpose, offsets)),
@@ -183,30 +192,30 @@ impl Transactor {
     fn request(&self, task: Task, offsets: PartitionId) -> Request {
         let (id, version) = (self.id.clone(), self.manners.version);
         let Some(producer) = self.producer else {
-            let (timeout, expected) = (Timeout::After(TIMEOUT_MS), None);
-            return Request::Init(id, Init { timeout, expected });
+            let (timeout, expected) = (TxnTimeout::After(TIMEOUT_MS), None);
+            return Request::Init(id, InitProducerId { timeout, expected });
         };
         if let Task::End(decision) = task {
             return Request::End(
                 id,
-                End {
+                EndTxn {
                     producer,
-                    decision,
+                    txn_result: decision,
                     version,
                 },
             );
         }
         let named = self.parts.iter().map(|part| match part {
             TransactionPart::Record(index) => (LEDGER.into(), *index),
-            TransactionPart::Offset => (OFFSETS.into(), offsets.index.0),
+            TransactionPart::Offset => (GROUP_METADATA_TOPIC.into(), offsets.index.0),
         });
-        let (partitions, adding) = (named.collect(), Adding::Adds(version));
+        let (partitions, adding) = (named.collect(), AddMode::Add(version));
         Request::Add(
             id,
-            Add {
+            AddPartitions {
                 producer,
                 partitions,
-                adding,
+                mode: adding,
             },
         )
     }
@@ -259,16 +268,16 @@ impl Transactor {
 
     fn answered(&mut self, now: Duration, errand: Errand<Task>, answer: ClientAnswer, out: &mut Vec<Output>) {
         match (errand.purpose, answer) {
-            (Task::Init, ClientAnswer::Transaction(Ok(Answer::Producer(producer)))) => {
+            (Task::Init, ClientAnswer::Transaction(Ok(TxnResponse::Producer(producer)))) => {
                 self.producer = Some(producer)
             }
-            (Task::End(decision), ClientAnswer::Transaction(Ok(Answer::Producer(next)))) => {
+            (Task::End(decision), ClientAnswer::Transaction(Ok(TxnResponse::Producer(next)))) => {
                 out.push(Output::Fact(Fact::TransactionEnded {
                     name: self.name,
                     decision,
                 }));
                 self.errands.drop_all();
-                self.producer = Some(next).filter(|_| self.manners.version == Version::Two);
+                self.producer = Some(next).filter(|_| self.manners.version == TransactionVersion::Two);
             }
             (_, ClientAnswer::Transaction(Ok(_)) | ClientAnswer::Produced(Ok(_)))
             | (_, ClientAnswer::Group(Ok(group::Reply::Commit(Ok(_))))) => {}
@@ -277,7 +286,7 @@ impl Transactor {
                 if self
                     .errands
                     .purposes()
-                    .all(|task| *task != Task::End(Decision::Abort))
+                    .all(|task| *task != Task::End(TxnResult::Abort))
                 {
                     out.push(Output::Mark(Mark::ProducerFenced));
                     self.errands.drop_all();
@@ -296,14 +305,14 @@ fn is_final(answer: &ClientAnswer) -> bool {
         ClientAnswer::Transaction(Err(why)) => {
             matches!(
                 why,
-                Refusal::Fenced | Refusal::OtherProducerId | Refusal::InvalidState
+                Refusal::ProducerFenced | Refusal::InvalidProducerIdMapping | Refusal::InvalidState
             )
         }
         ClientAnswer::Produced(Err(why)) => {
             matches!(why, ClientError::Refused(_) | ClientError::OutOfOrderSequence)
         }
-        ClientAnswer::Group(Ok(group::Reply::Commit(Err(group::Refusal::Unwritten(why))))) => {
-            matches!(why, Unwritten::StaleProducer | Unwritten::TransactionOver)
+        ClientAnswer::Group(Ok(group::Reply::Commit(Err(group::Refusal::WriteFailed(why))))) => {
+            matches!(why, WriteError::ProducerFenced | WriteError::InvalidTxnState)
         }
         _ => false,
     }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker_core::transaction::Decision;
+use broker_core::transaction::TxnResult;
 
 use super::Invariant;
 use crate::fact::{Fact, TransactionName, TransactionPart};
@@ -51,7 +51,7 @@ impl Invariant for AtomicAcrossPartitions {
             Fact::CommitAsked { name, ref parts } => drop(self.parts.insert(name, parts.clone())),
             Fact::TransactionEnded {
                 name,
-                decision: Decision::Commit,
+                decision: TxnResult::Commit,
             } => self.counts.extend([name]),
             Fact::RecordRead {
                 reader,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use broker_core::transaction::Decision;
+use broker_core::transaction::TxnResult;
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, Offset,
     PartitionEpoch, PartitionId, PartitionIndex, Term, TopicId, Uuid,
@@ -686,7 +686,7 @@ fn offset_read(name: Option<TransactionName>) -> Fact {
     Fact::OffsetRead { reader, writer, name }
 }
 
-fn ended(decision: Decision) -> Fact {
+fn ended(decision: TxnResult) -> Fact {
     Fact::TransactionEnded {
         name: FIRST,
         decision,
@@ -698,9 +698,9 @@ fn a_read_of_what_nobody_has_committed_is_rejected() {
     let name = ["no aborted read"];
     assert_eq!(rejected_by(&[commit_asked(), record_read(0)]), [""; 0]);
     assert_eq!(rejected_by(&[record_read(0)]), name, "it is open");
-    assert_eq!(rejected_by(&[ended(Decision::Abort), record_read(0)]), name);
+    assert_eq!(rejected_by(&[ended(TxnResult::Abort), record_read(0)]), name);
     assert_eq!(
-        rejected_by(&[ended(Decision::Abort), offset_read(Some(FIRST))]),
+        rejected_by(&[ended(TxnResult::Abort), offset_read(Some(FIRST))]),
         name
     );
 }
@@ -716,7 +716,7 @@ fn a_transaction_that_counts_in_part_is_rejected() {
         in_the_end(&[record_read(0), record_read(1), offset_read(Some(FIRST))]),
         [""; 0]
     );
-    assert_eq!(in_the_end(&[ended(Decision::Commit)]), name, "all of it is lost");
+    assert_eq!(in_the_end(&[ended(TxnResult::Commit)]), name, "all of it is lost");
     assert_eq!(
         in_the_end(&[record_read(0), offset_read(Some(FIRST))]),
         name,

@@ -2,103 +2,106 @@
 
 use std::collections::BTreeSet;
 
-use super::members::{Group, Member, millis};
-use super::state::State;
+use super::members::{ClassicGroup, ClassicGroupMember, millis};
+use super::state::GroupState;
 use crate::group::names::{InstanceId, MemberId, ReplyId};
 use crate::group::refusal::Refusal;
-use crate::group::reply::{Joined, Reply};
-use crate::group::request::{Join, Protocol};
+use crate::group::reply::{JoinGroupResult, Reply};
+use crate::group::request::{JoinGroup, Protocol};
 use crate::group::work::Timer;
-use crate::group::work::{Then, Work};
+use crate::group::work::{AfterWrite, GroupContext};
 
 /// How long a newcomer waits for its first generation. It has no session yet that would tell that it has gone.
-const NEWCOMER_WAITS: std::time::Duration = std::time::Duration::from_secs(5 * 60);
+const NEW_MEMBER_JOIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5 * 60);
 
 /// No name on the wire is longer, in bytes.
 const NAME_BYTES_MAX: usize = 32_767;
 
 /// Each protocol once, the first one counts (G-10).
-pub fn without_repetitions(protocols: &mut Vec<Protocol>) {
+pub fn dedup_protocols(protocols: &mut Vec<Protocol>) {
     let mut seen = BTreeSet::new();
     protocols.retain(|protocol| seen.insert(protocol.name.clone()));
 }
 
-impl Group {
+impl ClassicGroup {
     /// Answers a join, now or when the generation is complete.
-    pub fn join(&mut self, work: &mut Work<'_>, to: ReplyId, join: Join) {
-        if !self.has_room_for(&join.member, work.settings.members_max) {
-            self.remove(work, &join.member, Refusal::GroupFull);
-            work.refuse_join(to, Refusal::GroupFull, MemberId::default());
+    pub fn join(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, join: JoinGroup) {
+        if !self.accepts_member(&join.member, ctx.settings.members_max) {
+            self.remove_member(ctx, &join.member, Refusal::GroupMaxSizeReached);
+            ctx.reject_join(to, Refusal::GroupMaxSizeReached, MemberId::default());
             return;
         }
-        if !self.suits(&join.protocol_type, &join.protocols) {
-            work.refuse_join(to, Refusal::InconsistentProtocol, join.member);
+        if !self.supports_protocols(&join.protocol_type, &join.protocols) {
+            ctx.reject_join(to, Refusal::InconsistentProtocol, join.member);
             return;
         }
         if join.member.is_empty() {
-            self.join_anew(work, to, join);
-        } else if self.pending.contains(&join.member) && join.instance.is_none() {
+            self.join_new_member(ctx, to, join);
+        } else if self.pending_join_members.contains(&join.member) && join.instance.is_none() {
             let member = join.member.clone();
-            self.admit(work, to, join, member);
+            self.add_member(ctx, to, join, member);
         } else {
-            self.join_again(work, to, join);
+            self.join_existing_member(ctx, to, join);
         }
     }
 
     /// While a rebalance is prepared those who have joined are counted, so that the last to come must go (G-11).
-    fn has_room_for(&self, member: &MemberId, max: usize) -> bool {
-        let known = self.members.get(member);
+    fn accepts_member(&self, member: &MemberId, max: usize) -> bool {
+        let existing = self.members.get(member);
         match self.state {
-            State::Empty => true,
-            State::Preparing => {
-                known.is_some_and(|member| member.joining.is_some()) || self.joining_count() < max
+            GroupState::Empty => true,
+            GroupState::PreparingRebalance => {
+                existing.is_some_and(|member| member.awaiting_join.is_some())
+                    || self.awaiting_join_count() < max
             }
-            State::Completing | State::Stable => known.is_some() || self.members.len() < max,
+            GroupState::CompletingRebalance | GroupState::Stable => {
+                existing.is_some() || self.members.len() < max
+            }
         }
     }
 
-    fn join_anew(&mut self, work: &mut Work<'_>, to: ReplyId, join: Join) {
-        let begins = join
+    fn join_new_member(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, join: JoinGroup) {
+        let prefix = join
             .instance
             .as_ref()
             .map_or(join.client.id.as_str(), InstanceId::as_str);
         // A client may call itself what fills the field alone.
-        let room = NAME_BYTES_MAX.saturating_sub(join.unique.len() + 1);
-        let begins = &begins[..begins.floor_char_boundary(room)];
-        let member = MemberId::from(format!("{begins}-{}", join.unique));
-        let held = join
+        let max_prefix_len = NAME_BYTES_MAX.saturating_sub(join.member_id_suffix.len() + 1);
+        let prefix = &prefix[..prefix.floor_char_boundary(max_prefix_len)];
+        let member = MemberId::from(format!("{prefix}-{}", join.member_id_suffix));
+        let current = join
             .instance
             .as_ref()
-            .and_then(|instance| self.instances.get(instance));
-        match held.cloned() {
-            Some(before) => self.replace_static(work, to, join, &before, member),
-            None if join.instance.is_none() && join.abilities.joins_in_two_steps => {
+            .and_then(|instance| self.static_members.get(instance));
+        match current.cloned() {
+            Some(before) => self.replace_static_member(ctx, to, join, &before, member),
+            None if join.instance.is_none() && join.capabilities.requires_known_member_id => {
                 let session = millis(join.session_timeout_ms);
-                self.pending.insert(member.clone());
-                work.timers.set(
+                self.pending_join_members.insert(member.clone());
+                ctx.timers.set(
                     Timer::Session(self.id.clone(), member.clone()),
-                    work.at.now.after(session),
+                    ctx.at.now.after(session),
                 );
-                work.refuse_join(to, Refusal::MemberIdRequired, member);
+                ctx.reject_join(to, Refusal::MemberIdRequired, member);
             }
-            None => self.admit(work, to, join, member),
+            None => self.add_member(ctx, to, join, member),
         }
     }
 
     /// Takes a newcomer in.
-    fn admit(&mut self, work: &mut Work<'_>, to: ReplyId, join: Join, id: MemberId) {
+    fn add_member(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, join: JoinGroup, id: MemberId) {
         if self.members.is_empty() {
             self.protocol_type = join.protocol_type;
         }
         if let Some(instance) = &join.instance {
-            self.instances.insert(instance.clone(), id.clone());
+            self.static_members.insert(instance.clone(), id.clone());
         }
-        self.pending.remove(&id);
+        self.pending_join_members.remove(&id);
         self.leader.get_or_insert_with(|| id.clone());
-        if self.window.is_some() {
-            self.has_newcomers = true;
+        if self.initial_delay.is_some() {
+            self.new_member_added = true;
         }
-        let member = Member {
+        let member = ClassicGroupMember {
             id: id.clone(),
             instance: join.instance,
             client: join.client,
@@ -106,41 +109,41 @@ impl Group {
             rebalance_timeout_ms: join.rebalance_timeout_ms,
             protocols: join.protocols,
             assignment: bytes::Bytes::new(),
-            joining: Some(to),
-            syncing: None,
+            awaiting_join: Some(to),
+            awaiting_sync: None,
             is_new: true,
         };
         self.members.insert(id.clone(), member);
-        let until = work.at.now.after(NEWCOMER_WAITS);
-        work.timers.set(Timer::Session(self.id.clone(), id), until);
-        self.rebalance(work);
+        let until = ctx.at.now.after(NEW_MEMBER_JOIN_TIMEOUT);
+        ctx.timers.set(Timer::Session(self.id.clone(), id), until);
+        self.maybe_rebalance(ctx);
     }
 
-    fn join_again(&mut self, work: &mut Work<'_>, to: ReplyId, join: Join) {
-        let member = match self.member(&join.member, join.instance.as_ref()) {
+    fn join_existing_member(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, join: JoinGroup) {
+        let member = match self.validate_member(&join.member, join.instance.as_ref()) {
             Ok(member) => member,
-            Err(why) => return work.refuse_join(to, why, join.member),
+            Err(reason) => return ctx.reject_join(to, reason, join.member),
         };
         let is_unchanged = member.protocols == join.protocols;
         let must_rebalance = match self.state {
-            State::Empty => return work.refuse_join(to, Refusal::UnknownMember, join.member),
-            State::Preparing => true,
+            GroupState::Empty => return ctx.reject_join(to, Refusal::UnknownMember, join.member),
+            GroupState::PreparingRebalance => true,
             // The answer was lost: it is given once more (G-14).
-            State::Completing => !is_unchanged,
+            GroupState::CompletingRebalance => !is_unchanged,
             // A leader that joins again wants to assign again (G-15).
-            State::Stable => self.is_led_by(&join.member) || !is_unchanged,
+            GroupState::Stable => self.is_leader(&join.member) || !is_unchanged,
         };
         if must_rebalance {
             let id = join.member.clone();
-            self.update(work, to, join, &id);
-            self.rebalance(work);
+            self.update_member(ctx, to, join, &id);
+            self.maybe_rebalance(ctx);
         } else {
-            work.reply(to, Reply::Join(Ok(self.joined(&join.member))));
+            ctx.reply(to, Reply::Join(Ok(self.join_result(&join.member))));
         }
     }
 
     /// A member says anew what it can do, and waits.
-    fn update(&mut self, work: &mut Work<'_>, to: ReplyId, join: Join, id: &MemberId) {
+    fn update_member(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, join: JoinGroup, id: &MemberId) {
         let Some(member) = self.members.get_mut(id) else {
             return;
         };
@@ -149,142 +152,153 @@ impl Group {
         member.session_timeout_ms = join.session_timeout_ms;
         member.rebalance_timeout_ms = join.rebalance_timeout_ms;
         // It asked before on a connection that it has left.
-        if let Some(before) = member.joining.replace(to) {
-            work.refuse_join(before, Refusal::RebalanceInProgress, id.clone());
+        if let Some(before) = member.awaiting_join.replace(to) {
+            ctx.reject_join(before, Refusal::RebalanceInProgress, id.clone());
         }
     }
 
     /// A static member is back under a new id, and the old one is fenced (G-12).
-    fn replace_static(
+    fn replace_static_member(
         &mut self,
-        work: &mut Work<'_>,
+        ctx: &mut GroupContext<'_>,
         to: ReplyId,
-        join: Join,
+        join: JoinGroup,
         old: &MemberId,
         new: MemberId,
     ) {
         let Some(instance) = join.instance.clone() else {
             return;
         };
-        let leader_before = self.leader.clone();
-        let Some(before) = self.exchange(work, &instance, old, &new) else {
+        let previous_leader = self.leader.clone();
+        let Some(before) = self.swap_member_id(ctx, &instance, old, &new) else {
             return;
         };
-        let skips = join.abilities.can_skip_assignment;
-        self.update(work, to, join, &new);
-        self.heard(work, &new);
-        if self.state != State::Stable || self.elected_protocol() != self.protocol {
+        let skip_assignment = join.capabilities.supports_skip_assignment;
+        self.update_member(ctx, to, join, &new);
+        self.reschedule_heartbeat(ctx, &new);
+        if self.state != GroupState::Stable || self.select_protocol() != self.protocol {
             // Completing: the leader assigns to the old id, so the new one would get nothing.
-            self.rebalance(work);
+            self.maybe_rebalance(ctx);
             return;
         }
-        let record = self.record(|member| member.assignment.clone());
-        work.append(
+        let record = self.metadata_record(|member| member.assignment.clone());
+        ctx.append(
             vec![record],
-            Then::Replace {
+            AfterWrite::StaticMemberReplaced {
                 group: self.id.clone(),
                 instance,
-                before: Box::new(before),
-                now: new,
-                leader_before,
-                skips,
+                old_member: Box::new(before),
+                new_member_id: new,
+                previous_leader,
+                skip_assignment,
             },
         );
     }
 
     /// Gives a static member's place to another id. Gives the member as it was.
-    fn exchange(
+    fn swap_member_id(
         &mut self,
-        work: &mut Work<'_>,
+        ctx: &mut GroupContext<'_>,
         instance: &InstanceId,
         old: &MemberId,
         new: &MemberId,
-    ) -> Option<Member> {
+    ) -> Option<ClassicGroupMember> {
         let mut member = self.members.remove(old)?;
-        work.timers.cancel(&Timer::Session(self.id.clone(), old.clone()));
-        if let Some(waiting) = member.joining.take() {
-            work.refuse_join(waiting, Refusal::FencedInstance, old.clone());
+        ctx.timers.cancel(&Timer::Session(self.id.clone(), old.clone()));
+        if let Some(waiting) = member.awaiting_join.take() {
+            ctx.reject_join(waiting, Refusal::FencedInstance, old.clone());
         }
-        if let Some(to) = member.syncing.take() {
-            work.reply(to, Reply::Sync(Err(Refusal::FencedInstance)));
+        if let Some(to) = member.awaiting_sync.take() {
+            ctx.reply(to, Reply::Sync(Err(Refusal::FencedInstance)));
         }
         let before = member.clone();
         member.id = new.clone();
         self.members.insert(new.clone(), member);
-        self.instances.insert(instance.clone(), new.clone());
-        if self.unsynced.remove(old) {
-            self.unsynced.insert(new.clone());
+        self.static_members.insert(instance.clone(), new.clone());
+        if self.pending_sync_members.remove(old) {
+            self.pending_sync_members.insert(new.clone());
         }
-        if self.is_led_by(old) {
+        if self.is_leader(old) {
             self.leader = Some(new.clone());
         }
         Some(before)
     }
 
     /// The change of a static member is written: it keeps its part, and nobody has to rebalance.
-    pub fn replaced(
+    pub fn on_static_member_replaced(
         &mut self,
-        work: &mut Work<'_>,
-        now: &MemberId,
-        leader_before: Option<MemberId>,
-        skips: bool,
+        ctx: &mut GroupContext<'_>,
+        member_id: &MemberId,
+        previous_leader: Option<MemberId>,
+        skip_assignment: bool,
     ) {
-        if self.state != State::Stable {
+        if self.state != GroupState::Stable {
             // A rebalance has begun meanwhile; its end answers.
             return;
         }
-        let told = if skips {
-            Joined {
-                skip_assignment: self.is_led_by(now),
-                ..self.joined(now)
+        let result = if skip_assignment {
+            JoinGroupResult {
+                skip_assignment: self.is_leader(member_id),
+                ..self.join_result(member_id)
             }
         } else {
             // Without the word to skip the assignment a leader would assign: it is told that the old one still leads.
-            Joined {
-                leader: leader_before.unwrap_or_default(),
+            JoinGroupResult {
+                leader: previous_leader.unwrap_or_default(),
                 members: Vec::new(),
-                ..self.joined(now)
+                ..self.join_result(member_id)
             }
         };
-        let waiting = self.members.get_mut(now).and_then(|member| member.joining.take());
+        let waiting = self
+            .members
+            .get_mut(member_id)
+            .and_then(|member| member.awaiting_join.take());
         if let Some(waiting) = waiting {
-            work.reply(waiting, Reply::Join(Ok(told)));
-            self.heard(work, now);
+            ctx.reply(waiting, Reply::Join(Ok(result)));
+            self.reschedule_heartbeat(ctx, member_id);
         }
     }
 
     /// The change of a static member could not be written: the old id has its place again.
-    pub fn not_replaced(
+    pub fn revert_static_member(
         &mut self,
-        work: &mut Work<'_>,
+        ctx: &mut GroupContext<'_>,
         instance: &InstanceId,
-        before: Member,
-        now: &MemberId,
-        why: Refusal,
+        before: ClassicGroupMember,
+        member_id: &MemberId,
+        reason: Refusal,
     ) {
-        if self.instances.get(instance) != Some(now) {
+        if self.static_members.get(instance) != Some(member_id) {
             return;
         }
-        let waiting = self.members.get_mut(now).and_then(|member| member.joining.take());
+        let waiting = self
+            .members
+            .get_mut(member_id)
+            .and_then(|member| member.awaiting_join.take());
         if let Some(waiting) = waiting {
-            work.refuse_join(waiting, why, now.clone());
+            ctx.reject_join(waiting, reason, member_id.clone());
         }
         let old = before.id.clone();
-        if self.exchange(work, instance, now, &old).is_some() {
+        if self.swap_member_id(ctx, instance, member_id, &old).is_some() {
             self.members.insert(old.clone(), before);
-            self.heard(work, &old);
+            self.reschedule_heartbeat(ctx, &old);
         }
     }
 
     /// The group itself could not be written: nobody is in it.
-    pub fn not_begun(&mut self, work: &mut Work<'_>, why: Refusal) {
-        let all: Vec<MemberId> = self.members.keys().chain(&self.pending).cloned().collect();
+    pub fn on_create_failed(&mut self, ctx: &mut GroupContext<'_>, reason: Refusal) {
+        let all: Vec<MemberId> = self
+            .members
+            .keys()
+            .chain(&self.pending_join_members)
+            .cloned()
+            .collect();
         for member in all {
-            self.remove(work, &member, why);
+            self.remove_member(ctx, &member, reason);
         }
-        work.timers.cancel(&Timer::Join(self.id.clone()));
-        work.timers.cancel(&Timer::Sync(self.id.clone()));
-        self.window = None;
-        self.state = State::Empty;
+        ctx.timers.cancel(&Timer::Join(self.id.clone()));
+        ctx.timers.cancel(&Timer::Sync(self.id.clone()));
+        self.initial_delay = None;
+        self.state = GroupState::Empty;
     }
 }

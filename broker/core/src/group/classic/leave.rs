@@ -1,44 +1,44 @@
 //! LeaveGroup (G-23).
 
-use super::members::Group;
-use super::state::State;
+use super::members::ClassicGroup;
+use super::state::GroupState;
 use crate::group::names::{InstanceId, MemberId, ReplyId};
 use crate::group::refusal::Refusal;
 use crate::group::reply::Reply;
-use crate::group::request::Leave;
-use crate::group::work::Work;
+use crate::group::request::LeaveGroup;
+use crate::group::work::GroupContext;
 
-impl Group {
+impl ClassicGroup {
     /// Takes members out, then lets the others rebalance once.
-    pub fn leave(&mut self, work: &mut Work<'_>, to: ReplyId, leave: &Leave) {
+    pub fn leave(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, leave: &LeaveGroup) {
         let results: Vec<Result<(), Refusal>> = leave
             .members
             .iter()
-            .map(|(member, instance)| self.let_go(work, member, instance.as_ref()))
+            .map(|(member, instance)| self.leave_member(ctx, member, instance.as_ref()))
             .collect();
-        if self.state != State::Empty && results.iter().any(Result::is_ok) {
-            self.rebalance(work);
+        if self.state != GroupState::Empty && results.iter().any(Result::is_ok) {
+            self.maybe_rebalance(ctx);
         }
-        work.reply_when_written(to, Reply::Leave(Ok(results)));
+        ctx.reply_when_written(to, Reply::Leave(Ok(results)));
     }
 
-    fn let_go(
+    fn leave_member(
         &mut self,
-        work: &mut Work<'_>,
+        ctx: &mut GroupContext<'_>,
         member: &MemberId,
         instance: Option<&InstanceId>,
     ) -> Result<(), Refusal> {
         let member = match instance {
             // An administrator knows a static member's own name alone.
             Some(instance) if member.is_empty() => self
-                .instances
+                .static_members
                 .get(instance)
                 .cloned()
                 .ok_or(Refusal::UnknownMember)?,
-            None if self.pending.contains(member) => member.clone(),
-            _ => self.member(member, instance)?.id.clone(),
+            None if self.pending_join_members.contains(member) => member.clone(),
+            _ => self.validate_member(member, instance)?.id.clone(),
         };
-        self.remove(work, &member, Refusal::UnknownMember);
+        self.remove_member(ctx, &member, Refusal::UnknownMember);
         Ok(())
     }
 }

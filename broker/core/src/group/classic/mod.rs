@@ -7,6 +7,6 @@ mod rebalance;
 mod state;
 mod sync;
 
-pub use self::join::without_repetitions;
-pub use self::members::{Group, Member};
-pub use self::state::State;
+pub use self::join::dedup_protocols;
+pub use self::members::{ClassicGroup, ClassicGroupMember};
+pub use self::state::GroupState;

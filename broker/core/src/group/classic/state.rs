@@ -12,25 +12,26 @@
 
 /// Where a group stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+#[doc(alias = "ClassicGroupState")]
+pub enum GroupState {
     /// No members; offsets at most.
     Empty,
     /// Members are joining the next generation.
-    Preparing,
+    PreparingRebalance,
     /// All have joined; the leader's assignment is awaited.
-    Completing,
+    CompletingRebalance,
     /// All have their part, or can have it.
     Stable,
 }
 
-impl State {
+impl GroupState {
     /// Kafka's name (G-5).
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
-            Self::Preparing => "PreparingRebalance",
-            Self::Completing => "CompletingRebalance",
+            Self::PreparingRebalance => "PreparingRebalance",
+            Self::CompletingRebalance => "CompletingRebalance",
             Self::Stable => "Stable",
         }
     }

@@ -4,44 +4,44 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::members::Group;
-use super::state::State;
+use super::members::ClassicGroup;
+use super::state::GroupState;
 use crate::group::names::{Generation, MemberId, ReplyId};
 use crate::group::refusal::Refusal;
-use crate::group::reply::{Reply, Synced};
-use crate::group::request::{Heartbeat, Sync};
+use crate::group::reply::{Reply, SyncGroupResult};
+use crate::group::request::{GroupHeartbeat, SyncGroup};
 use crate::group::work::Timer;
-use crate::group::work::{Then, Work};
+use crate::group::work::{AfterWrite, GroupContext};
 
-impl Group {
+impl ClassicGroup {
     /// Answers a sync, now or when the leader's assignment is written.
-    pub fn sync(&mut self, work: &mut Work<'_>, to: ReplyId, sync: Sync) {
-        if let Err(why) = self.admits_sync(&sync) {
-            work.reply(to, Reply::Sync(Err(why)));
+    pub fn sync(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, sync: SyncGroup) {
+        if let Err(reason) = self.validate_sync(&sync) {
+            ctx.reply(to, Reply::Sync(Err(reason)));
             return;
         }
-        self.unsynced.remove(&sync.member);
-        if self.unsynced.is_empty() {
-            work.timers.cancel(&Timer::Sync(self.id.clone()));
+        self.pending_sync_members.remove(&sync.member);
+        if self.pending_sync_members.is_empty() {
+            ctx.timers.cancel(&Timer::Sync(self.id.clone()));
         }
-        if self.state == State::Stable {
-            let synced = self.synced(&sync.member);
-            work.reply(to, Reply::Sync(Ok(synced)));
+        if self.state == GroupState::Stable {
+            let synced = self.sync_result(&sync.member);
+            ctx.reply(to, Reply::Sync(Ok(synced)));
             return;
         }
         let Some(member) = self.members.get_mut(&sync.member) else {
             return;
         };
         // It asked before on a connection that it has left.
-        if let Some(before) = member.syncing.replace(to) {
-            work.reply(before, Reply::Sync(Err(Refusal::RebalanceInProgress)));
+        if let Some(before) = member.awaiting_sync.replace(to) {
+            ctx.reply(before, Reply::Sync(Err(Refusal::RebalanceInProgress)));
         }
-        if self.is_led_by(&sync.member) {
-            let parts = parts(&sync.assignments);
-            let record = self.record(|member| part_of(&parts, &member.id));
-            work.append(
+        if self.is_leader(&sync.member) {
+            let by_member = assignments_by_member(&sync.assignments);
+            let record = self.metadata_record(|member| assignment_for(&by_member, &member.id));
+            ctx.append(
                 vec![record],
-                Then::Assign {
+                AfterWrite::Assigned {
                     group: self.id.clone(),
                     generation: self.generation,
                     assignments: sync.assignments,
@@ -50,8 +50,8 @@ impl Group {
         }
     }
 
-    fn admits_sync(&self, sync: &Sync) -> Result<(), Refusal> {
-        self.member(&sync.member, sync.instance.as_ref())?;
+    fn validate_sync(&self, sync: &SyncGroup) -> Result<(), Refusal> {
+        self.validate_member(&sync.member, sync.instance.as_ref())?;
         if sync.generation != self.generation {
             return Err(Refusal::IllegalGeneration);
         }
@@ -64,15 +64,15 @@ impl Group {
             return Err(Refusal::InconsistentProtocol);
         }
         match self.state {
-            State::Empty => Err(Refusal::UnknownMember),
-            State::Preparing => Err(Refusal::RebalanceInProgress),
-            State::Completing | State::Stable => Ok(()),
+            GroupState::Empty => Err(Refusal::UnknownMember),
+            GroupState::PreparingRebalance => Err(Refusal::RebalanceInProgress),
+            GroupState::CompletingRebalance | GroupState::Stable => Ok(()),
         }
     }
 
-    fn synced(&self, member: &MemberId) -> Synced {
+    fn sync_result(&self, member: &MemberId) -> SyncGroupResult {
         let assignment = self.members.get(member).map(|member| member.assignment.clone());
-        Synced {
+        SyncGroupResult {
             protocol_type: self.protocol_type.clone(),
             protocol: self.protocol.clone().unwrap_or_default(),
             assignment: assignment.unwrap_or_default(),
@@ -80,54 +80,66 @@ impl Group {
     }
 
     /// The leader's assignment is written, if this is still its generation.
-    pub fn assigned(
+    pub fn on_assignment_written(
         &mut self,
-        work: &mut Work<'_>,
+        ctx: &mut GroupContext<'_>,
         generation: Generation,
         assignments: &[(MemberId, Bytes)],
     ) {
-        if self.state != State::Completing || self.generation != generation {
+        if self.state != GroupState::CompletingRebalance || self.generation != generation {
             return;
         }
-        let parts = parts(assignments);
+        let by_member = assignments_by_member(assignments);
         for member in self.members.values_mut() {
-            member.assignment = part_of(&parts, &member.id);
+            member.assignment = assignment_for(&by_member, &member.id);
         }
-        self.enter(State::Stable, work.at.wall_ms);
+        self.transition_to(GroupState::Stable, ctx.at.wall_ms);
         let members: Vec<MemberId> = self.members.keys().cloned().collect();
         for id in members {
-            let waiting = self.members.get_mut(&id).and_then(|member| member.syncing.take());
+            let waiting = self
+                .members
+                .get_mut(&id)
+                .and_then(|member| member.awaiting_sync.take());
             if let Some(to) = waiting {
-                work.reply(to, Reply::Sync(Ok(self.synced(&id))));
+                ctx.reply(to, Reply::Sync(Ok(self.sync_result(&id))));
                 // Its silence was excused while it waited.
-                self.heard(work, &id);
+                self.reschedule_heartbeat(ctx, &id);
             }
         }
     }
 
     /// The leader's assignment could not be written, if this is still its generation: it is made again.
-    pub fn not_assigned(&mut self, work: &mut Work<'_>, generation: Generation, why: Refusal) {
-        if self.state != State::Completing || self.generation != generation {
+    pub fn on_assignment_failed(
+        &mut self,
+        ctx: &mut GroupContext<'_>,
+        generation: Generation,
+        reason: Refusal,
+    ) {
+        if self.state != GroupState::CompletingRebalance || self.generation != generation {
             return;
         }
-        self.fail_syncs(work, why);
-        self.rebalance(work);
+        self.fail_pending_syncs(ctx, reason);
+        self.maybe_rebalance(ctx);
     }
 
     /// Answers a heartbeat.
-    pub fn heartbeat(&mut self, work: &mut Work<'_>, heartbeat: &Heartbeat) -> Result<(), Refusal> {
-        self.member(&heartbeat.member, heartbeat.instance.as_ref())?;
+    pub fn heartbeat(
+        &mut self,
+        ctx: &mut GroupContext<'_>,
+        heartbeat: &GroupHeartbeat,
+    ) -> Result<(), Refusal> {
+        self.validate_member(&heartbeat.member, heartbeat.instance.as_ref())?;
         if heartbeat.generation != self.generation {
             return Err(Refusal::IllegalGeneration);
         }
         match self.state {
-            State::Empty => Err(Refusal::UnknownMember),
-            State::Preparing => {
-                self.heard(work, &heartbeat.member);
+            GroupState::Empty => Err(Refusal::UnknownMember),
+            GroupState::PreparingRebalance => {
+                self.reschedule_heartbeat(ctx, &heartbeat.member);
                 Err(Refusal::RebalanceInProgress)
             }
-            State::Completing | State::Stable => {
-                self.heard(work, &heartbeat.member);
+            GroupState::CompletingRebalance | GroupState::Stable => {
+                self.reschedule_heartbeat(ctx, &heartbeat.member);
                 Ok(())
             }
         }
@@ -135,11 +147,17 @@ impl Group {
 }
 
 /// The parts by member. A member that stands there twice gets the last one.
-fn parts(assignments: &[(MemberId, Bytes)]) -> BTreeMap<&MemberId, &Bytes> {
-    assignments.iter().map(|(member, part)| (member, part)).collect()
+fn assignments_by_member(assignments: &[(MemberId, Bytes)]) -> BTreeMap<&MemberId, &Bytes> {
+    assignments
+        .iter()
+        .map(|(member, assignment)| (member, assignment))
+        .collect()
 }
 
 /// A member's part; whoever the leader forgot gets none.
-fn part_of(parts: &BTreeMap<&MemberId, &Bytes>, member: &MemberId) -> Bytes {
-    parts.get(member).map(|part| (*part).clone()).unwrap_or_default()
+fn assignment_for(by_member: &BTreeMap<&MemberId, &Bytes>, member: &MemberId) -> Bytes {
+    by_member
+        .get(member)
+        .map(|assignment| (*assignment).clone())
+        .unwrap_or_default()
 }

@@ -7,24 +7,25 @@ use bytes::Bytes;
 use ids::{Moment, TopicId};
 
 use crate::group::{
-    Client, Commit, CommittedOffset, Described, Effect, Event, Expired, Fetch, FetchTopic, Generation,
-    Heartbeat, Join, JoinAbilities, Joined, Leave, NotJoined, Protocol, Record, Refusal, Reply, Request,
-    Settings, Shard, Stability, Sync, Transactional,
+    ClientInfo, CommittedOffset, Effect, Event, ExpiredOffsets, Generation, GroupDescription, GroupHeartbeat,
+    JoinCapabilities, JoinGroup, JoinGroupError, JoinGroupResult, LeaveGroup, OffsetCommit, OffsetFetch,
+    OffsetFetchTopic, OffsetStability, Protocol, Record, Refusal, Reply, Request, Settings, Shard, SyncGroup,
+    TxnWrite,
 };
-use crate::shard::{Outcome, ReplyId, Stamp, WriteId};
+use crate::shard::{Now, ReplyId, WriteId, WriteOutcome};
 
 pub const GROUP: &str = "g";
 pub const TOPIC: &str = "t";
 
 /// The newest version of JoinGroup.
-pub const NEW: JoinAbilities = JoinAbilities {
-    joins_in_two_steps: true,
-    can_skip_assignment: true,
+pub const LATEST_JOIN: JoinCapabilities = JoinCapabilities {
+    requires_known_member_id: true,
+    supports_skip_assignment: true,
 };
 /// One that joins at once and cannot keep an assignment.
-pub const OLD: JoinAbilities = JoinAbilities {
-    joins_in_two_steps: false,
-    can_skip_assignment: false,
+pub const LEGACY_JOIN: JoinCapabilities = JoinCapabilities {
+    requires_known_member_id: false,
+    supports_skip_assignment: false,
 };
 
 pub fn settings() -> Settings {
@@ -39,31 +40,31 @@ pub fn settings() -> Settings {
     }
 }
 
-pub struct Bench {
+pub struct Fixture {
     pub shard: Shard,
     now: Moment,
     next: u64,
-    answers: BTreeMap<ReplyId, Reply>,
+    responses: BTreeMap<ReplyId, Reply>,
     /// Asked for and not settled.
     pub pending: Vec<(WriteId, Vec<Record>)>,
     /// What each write is to a transaction.
-    parts: BTreeMap<WriteId, Transactional>,
+    txn_writes: BTreeMap<WriteId, TxnWrite>,
     /// Of those that are committed: how many records of the log stand before it, and its own.
-    transactions: Vec<(usize, Transactional, Vec<Record>)>,
+    transactions: Vec<(usize, TxnWrite, Vec<Record>)>,
     /// Committed.
     pub log: Vec<Record>,
     /// What the operator was told.
-    pub expired: Vec<Expired>,
+    pub expired: Vec<ExpiredOffsets>,
 }
 
-impl Bench {
-    pub fn new(settings: Settings) -> Bench {
-        Bench::after(Shard::new(settings), Moment::START)
+impl Fixture {
+    pub fn new(settings: Settings) -> Fixture {
+        Fixture::with_shard(Shard::new(settings), Moment::START)
     }
 
     /// A shard that has read this log, some time later.
-    pub fn successor(&self) -> Bench {
-        let mut shard = Shard::new(self.shard.around.settings);
+    pub fn fail_over(&self) -> Fixture {
+        let mut shard = Shard::new(self.shard.services.settings);
         let (mut plain, mut read) = (self.log.iter().cloned(), 0);
         for (before, part, records) in self.transactions.iter().cloned() {
             plain
@@ -72,56 +73,56 @@ impl Bench {
                 .for_each(|record| shard.replay(record));
             read = before;
             match part {
-                Transactional::Offsets(staging) => {
+                TxnWrite::Offsets(txn_commit) => {
                     records
                         .into_iter()
-                        .for_each(|record| shard.replay_staged(staging.producer.id, record));
+                        .for_each(|record| shard.replay_txn_offset(txn_commit.producer.id, record));
                 }
-                Transactional::Marker(marker) => shard.replay_marker(marker.producer.id, marker.decision),
+                TxnWrite::Marker(marker) => shard.replay_marker(marker.producer.id, marker.txn_result),
             }
         }
         plain.for_each(|record| shard.replay(record));
-        Bench::after(shard, self.now)
+        Fixture::with_shard(shard, self.now)
     }
 
-    fn after(shard: Shard, now: Moment) -> Bench {
-        let mut bench = Bench {
+    fn with_shard(shard: Shard, now: Moment) -> Fixture {
+        let mut fixture = Fixture {
             shard,
-            parts: BTreeMap::new(),
+            txn_writes: BTreeMap::new(),
             transactions: Vec::new(),
             now,
             next: 0,
-            answers: BTreeMap::new(),
+            responses: BTreeMap::new(),
             pending: Vec::new(),
             log: Vec::new(),
             expired: Vec::new(),
         };
-        bench.shard.begin(bench.stamp());
-        bench
+        fixture.shard.on_loaded(fixture.clock());
+        fixture
     }
 
-    fn stamp(&self) -> Stamp {
-        Stamp {
+    fn clock(&self) -> Now {
+        Now {
             now: self.now,
             wall_ms: i64::try_from(self.now.since_start().as_millis()).unwrap(),
         }
     }
 
     fn step(&mut self, event: Event) {
-        for effect in self.shard.step(event, self.stamp()) {
+        for effect in self.shard.step(event, self.clock()) {
             match effect {
                 Effect::Append {
                     write,
                     records,
                     transactional,
                 } => {
-                    self.parts.extend(transactional.map(|part| (write, part)));
+                    self.txn_writes.extend(transactional.map(|part| (write, part)));
                     self.pending.push((write, records));
                 }
                 Effect::Expired(expired) => self.expired.push(expired),
                 Effect::Reply { to, reply } => {
                     assert!(
-                        self.answers.insert(to, reply).is_none(),
+                        self.responses.insert(to, reply).is_none(),
                         "{to:?} is answered once"
                     );
                 }
@@ -129,36 +130,36 @@ impl Bench {
         }
     }
 
-    pub fn ask(&mut self, request: Request) -> ReplyId {
+    pub fn send(&mut self, request: Request) -> ReplyId {
         let to = ReplyId(self.next);
         self.next += 1;
-        self.step(Event::Asked(to, request));
+        self.step(Event::Request(to, request));
         to
     }
 
     /// The log takes everything that waits.
-    pub fn written(&mut self) {
+    pub fn commit_writes(&mut self) {
         while !self.pending.is_empty() {
-            self.outcome(0, Outcome::Committed);
+            self.complete_write(0, WriteOutcome::Committed);
         }
     }
 
     /// What became of the write at this place.
-    pub fn outcome(&mut self, place: usize, outcome: Outcome) {
-        let (write, records) = self.pending[place].clone();
-        if outcome != Outcome::Overdue {
-            self.pending.remove(place);
+    pub fn complete_write(&mut self, index: usize, outcome: WriteOutcome) {
+        let (write, records) = self.pending[index].clone();
+        if outcome != WriteOutcome::TimedOut {
+            self.pending.remove(index);
         }
-        match (outcome, self.parts.get(&write)) {
-            (Outcome::Committed, None) => self.log.extend(records),
-            (Outcome::Committed, Some(part)) => self.transactions.push((self.log.len(), *part, records)),
+        match (outcome, self.txn_writes.get(&write)) {
+            (WriteOutcome::Committed, None) => self.log.extend(records),
+            (WriteOutcome::Committed, Some(part)) => self.transactions.push((self.log.len(), *part, records)),
             _ => {}
         }
-        self.step(Event::Written(write, outcome));
+        self.step(Event::WriteCompleted(write, outcome));
     }
 
     /// Time passes; every timer fires when it is due.
-    pub fn pass(&mut self, seconds: u64) {
+    pub fn advance(&mut self, seconds: u64) {
         let until = self.now.after(Duration::from_secs(seconds));
         while let Some(due) = self.shard.next_tick().filter(|due| *due <= until) {
             self.now = self.now.max(due);
@@ -172,72 +173,72 @@ impl Bench {
     }
 
     /// The answer, if there is one.
-    pub fn answer(&self, to: ReplyId) -> Option<&Reply> {
-        self.answers.get(&to)
+    pub fn response(&self, to: ReplyId) -> Option<&Reply> {
+        self.responses.get(&to)
     }
 
-    pub fn joined(&self, to: ReplyId) -> &Joined {
-        match self.answer(to) {
+    pub fn joined(&self, to: ReplyId) -> &JoinGroupResult {
+        match self.response(to) {
             Some(Reply::Join(Ok(joined))) => joined,
             other => panic!("{other:?}"),
         }
     }
 
-    pub fn not_joined(&self, to: ReplyId) -> (Refusal, &str) {
-        match self.answer(to) {
-            Some(Reply::Join(Err(NotJoined { why, member }))) => (*why, member.as_str()),
+    pub fn join_error(&self, to: ReplyId) -> (Refusal, &str) {
+        match self.response(to) {
+            Some(Reply::Join(Err(JoinGroupError { reason, member }))) => (*reason, member.as_str()),
             other => panic!("{other:?}"),
         }
     }
 
     /// Joins with the id that the first answer gives.
-    pub fn enter(&mut self, name: &str) -> (ReplyId, String) {
-        let first = self.ask(Request::Join(join(name, "")));
-        let (why, member) = self.not_joined(first);
-        assert_eq!(why, Refusal::MemberIdRequired);
+    pub fn join_member(&mut self, name: &str) -> (ReplyId, String) {
+        let first = self.send(Request::Join(join(name, "")));
+        let (reason, member) = self.join_error(first);
+        assert_eq!(reason, Refusal::MemberIdRequired);
         let member = member.to_owned();
-        (self.ask(Request::Join(join(name, &member))), member)
+        (self.send(Request::Join(join(name, &member))), member)
     }
 
     /// A stable group of one.
-    pub fn stable(&mut self, name: &str) -> String {
-        let (to, member) = self.enter(name);
-        self.pass(3);
+    pub fn stable_group(&mut self, name: &str) -> String {
+        let (to, member) = self.join_member(name);
+        self.advance(3);
         let generation = self.joined(to).generation;
-        self.ask(Request::Sync(sync(&member, generation, &[(&member, "all")])));
-        self.written();
+        self.send(Request::Sync(sync(&member, generation, &[(&member, "all")])));
+        self.commit_writes();
         member
     }
 
     /// A stable group of two in generation 2: leader, follower.
-    pub fn pair(&mut self) -> (String, String) {
-        let leader = self.stable("a");
-        let (to, follower) = self.enter("b");
-        self.ask(Request::Join(join("a", &leader)));
+    pub fn stable_pair(&mut self) -> (String, String) {
+        let leader = self.stable_group("a");
+        let (to, follower) = self.join_member("b");
+        self.send(Request::Join(join("a", &leader)));
         let generation = self.joined(to).generation;
-        self.ask(Request::Sync(sync(&follower, generation, &[])));
+        self.send(Request::Sync(sync(&follower, generation, &[])));
         let parts = [(leader.as_str(), "one"), (follower.as_str(), "two")];
-        self.ask(Request::Sync(sync(&leader, generation, &parts)));
-        self.written();
+        self.send(Request::Sync(sync(&leader, generation, &parts)));
+        self.commit_writes();
         (leader, follower)
     }
 
-    pub fn beat(&mut self, member: &str, generation: i32) -> Result<(), Refusal> {
-        let to = self.ask(Request::Heartbeat(Heartbeat {
+    pub fn heartbeat(&mut self, member: &str, generation: i32) -> Result<(), Refusal> {
+        let to = self.send(Request::Heartbeat(GroupHeartbeat {
             group: GROUP.into(),
             member: member.into(),
             instance: None,
             generation: Generation(generation),
         }));
-        match self.answer(to) {
+        match self.response(to) {
             Some(Reply::Heartbeat(result)) => *result,
             other => panic!("{other:?}"),
         }
     }
 
-    pub fn described(&mut self) -> Option<Described> {
-        let to = self.ask(Request::Describe(GROUP.into()));
-        match self.answer(to) {
+    pub fn describe(&mut self) -> Option<GroupDescription> {
+        let to = self.send(Request::Describe(GROUP.into()));
+        match self.response(to) {
             Some(Reply::Describe(described)) => described.clone(),
             other => panic!("{other:?}"),
         }
@@ -245,37 +246,36 @@ impl Bench {
 
     /// The state's name; "Dead" if there is no group.
     pub fn state(&mut self) -> &'static str {
-        self.described()
-            .map_or("Dead", |described| described.state.name())
+        self.describe().map_or("Dead", |described| described.state.name())
     }
 
-    pub fn fetched(&mut self, partition: i32) -> Option<i64> {
-        self.fetched_of(None, partition)
+    pub fn fetch_offset(&mut self, partition: i32) -> Option<i64> {
+        self.fetch_offset_for(None, partition)
     }
 
-    /// As [`Self::fetched`], of the topic that has the name now, if any.
-    pub fn fetched_of(&mut self, topic: Option<TopicId>, partition: i32) -> Option<i64> {
-        let mut asked = fetch(partition, Stability::Any);
-        asked.topics.as_mut().unwrap()[0].id = topic;
-        let to = self.ask(Request::Fetch(asked));
+    /// As [`Self::fetch_offset`], of the topic that has the name now, if any.
+    pub fn fetch_offset_for(&mut self, topic: Option<TopicId>, partition: i32) -> Option<i64> {
+        let mut requested = fetch(partition, OffsetStability::Any);
+        requested.topics.as_mut().unwrap()[0].id = topic;
+        let to = self.send(Request::Fetch(requested));
         self.offset_in(to).unwrap()
     }
 
     /// The one offset in an answer, if there is an answer.
     pub fn offset_in(&self, to: ReplyId) -> Option<Option<i64>> {
-        match self.answer(to)? {
+        match self.response(to)? {
             Reply::Fetch(topics) => Some(topics[0].partitions[0].1.as_ref().map(|value| value.offset)),
             other => panic!("{other:?}"),
         }
     }
 
-    pub fn left(&mut self, members: &[&str]) -> Vec<Result<(), Refusal>> {
-        let to = self.ask(Request::Leave(Leave {
+    pub fn leave(&mut self, members: &[&str]) -> Vec<Result<(), Refusal>> {
+        let to = self.send(Request::Leave(LeaveGroup {
             group: GROUP.into(),
             members: members.iter().map(|member| ((*member).into(), None)).collect(),
         }));
-        self.written();
-        match self.answer(to) {
+        self.commit_writes();
+        match self.response(to) {
             Some(Reply::Leave(Ok(results))) => results.clone(),
             other => panic!("{other:?}"),
         }
@@ -283,12 +283,12 @@ impl Bench {
 }
 
 /// A client of the newest version.
-pub fn join(name: &str, member: &str) -> Join {
-    Join {
+pub fn join(name: &str, member: &str) -> JoinGroup {
+    JoinGroup {
         group: GROUP.into(),
         member: member.into(),
         instance: None,
-        client: Client {
+        client: ClientInfo {
             id: name.to_owned(),
             host: "/h".to_owned(),
         },
@@ -296,8 +296,8 @@ pub fn join(name: &str, member: &str) -> Join {
         rebalance_timeout_ms: 60_000,
         protocol_type: "consumer".to_owned(),
         protocols: vec![protocol("range", name)],
-        abilities: NEW,
-        unique: format!("of-{name}"),
+        capabilities: LATEST_JOIN,
+        member_id_suffix: format!("of-{name}"),
     }
 }
 
@@ -308,8 +308,8 @@ pub fn protocol(name: &str, metadata: &str) -> Protocol {
     }
 }
 
-pub fn sync(member: &str, generation: Generation, parts: &[(&str, &str)]) -> Sync {
-    Sync {
+pub fn sync(member: &str, generation: Generation, parts: &[(&str, &str)]) -> SyncGroup {
+    SyncGroup {
         group: GROUP.into(),
         member: member.into(),
         instance: None,
@@ -324,13 +324,13 @@ pub fn sync(member: &str, generation: Generation, parts: &[(&str, &str)]) -> Syn
 }
 
 /// A commit from outside of a group.
-pub fn commit(partition: i32, offset: i64) -> Commit {
-    Commit {
+pub fn commit(partition: i32, offset: i64) -> OffsetCommit {
+    OffsetCommit {
         group: GROUP.into(),
         member: "".into(),
         instance: None,
         generation: Generation(-1),
-        stranger: Refusal::IllegalGeneration,
+        unknown_group_error: Refusal::IllegalGeneration,
         retention: None,
         offsets: vec![CommittedOffset {
             topic: TOPIC.into(),
@@ -343,10 +343,10 @@ pub fn commit(partition: i32, offset: i64) -> Commit {
     }
 }
 
-pub fn fetch(partition: i32, stability: Stability) -> Fetch {
-    Fetch {
+pub fn fetch(partition: i32, stability: OffsetStability) -> OffsetFetch {
+    OffsetFetch {
         group: GROUP.into(),
-        topics: Some(vec![FetchTopic {
+        topics: Some(vec![OffsetFetchTopic {
             name: TOPIC.into(),
             id: None,
             partitions: vec![partition],

@@ -4,17 +4,17 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::bench::settings;
-use crate::group::classic::Group;
+use crate::group::classic::ClassicGroup;
 use crate::group::{Generation, GroupValue, MemberValue, OffsetValue, Record, Shard};
 
 /// Key 0 is the group's own, the others are partitions; a value of 0 is a tombstone.
-type Written = (i32, i32);
+type LogEntry = (i32, i32);
 
-fn record((key, value): Written) -> Record {
+fn record((key, value): LogEntry) -> Record {
     let value = Some(value).filter(|value| *value != 0);
     let group = |value: i32| GroupValue {
         generation: Generation(value),
-        since_ms: Some(value.into()),
+        state_timestamp_ms: Some(value.into()),
         members: (0..value % 2).map(|_| MemberValue::default()).collect(),
         ..GroupValue::default()
     };
@@ -37,7 +37,7 @@ fn record((key, value): Written) -> Record {
 }
 
 /// The group, unless it has neither a record nor an offset: such a one goes at the next look, if it is there at all.
-fn loaded(log: &[Written]) -> Option<Group> {
+fn loaded(log: &[LogEntry]) -> Option<ClassicGroup> {
     let mut shard = Shard::new(settings());
     log.iter().for_each(|written| shard.replay(record(*written)));
     let group = shard.groups.remove("g");
@@ -49,7 +49,7 @@ proptest! {
     fn compaction_changes_no_group(log in vec((0..3, 0..4), 0..12), clean in 0..12_usize) {
         let (head, tail) = log.split_at(clean.min(log.len()));
         let is_last = |at: &usize| head[at + 1..].iter().all(|later| later.0 != head[*at].0);
-        let mut kept: Vec<Written> = (0..head.len()).filter(is_last).map(|at| head[at]).collect();
+        let mut kept: Vec<LogEntry> = (0..head.len()).filter(is_last).map(|at| head[at]).collect();
         prop_assert_eq!(loaded(&[&kept, tail].concat()), loaded(&log));
 
         kept.retain(|(_, value)| *value != 0);

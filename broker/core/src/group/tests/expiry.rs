@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes};
 
-use super::bench::{Bench, GROUP, TOPIC, commit, join, settings, sync};
+use super::bench::{Fixture, GROUP, TOPIC, commit, join, settings, sync};
 use crate::group::{
-    Commit, Expired, Generation, GroupValue, Join, Protocol, Record, Refusal, Reply, Request, Settings,
+    ExpiredOffsets, Generation, GroupValue, JoinGroup, OffsetCommit, Protocol, Record, Refusal, Reply,
+    Request, Settings,
 };
-use crate::shard::{Outcome, TOMBSTONES_BYTES_MAX, Unwritten};
+use crate::shard::{TOMBSTONES_BYTES_MAX, WriteError, WriteOutcome};
 
-fn bench() -> Bench {
-    Bench::new(Settings {
+fn fixture() -> Fixture {
+    Fixture::new(Settings {
         offsets_retention: Duration::from_secs(100),
         expiry_interval: Duration::from_secs(10),
         ..settings()
@@ -19,59 +20,59 @@ fn bench() -> Bench {
 }
 
 /// A consumer of this topic, which is waited for longer than any test takes.
-fn consumer(name: &str, topic: &str) -> Join {
+fn consumer(name: &str, topic: &str) -> JoinGroup {
     let mut subscription = vec![0, 0, 0, 0, 0, 1];
     subscription.put_uint(topic.len() as u64, 2);
     subscription.put(topic.as_bytes());
-    Join {
+    JoinGroup {
         session_timeout_ms: 1_000_000,
         rebalance_timeout_ms: 1_000_000,
         protocols: vec![Protocol {
             name: "range".to_owned(),
             metadata: subscription.into(),
         }],
-        abilities: super::bench::OLD,
+        capabilities: super::bench::LEGACY_JOIN,
         ..join(name, "")
     }
 }
 
 /// A stable group of this one, which has committed offset 7 of partition 0 at second 3.
-fn with_member(join: Join) -> (Bench, String) {
-    let mut bench = bench();
-    let to = bench.ask(Request::Join(join));
-    bench.pass(3);
+fn with_member(join: JoinGroup) -> (Fixture, String) {
+    let mut bench = fixture();
+    let to = bench.send(Request::Join(join));
+    bench.advance(3);
     let member = bench.joined(to).member.as_str().to_owned();
-    bench.ask(Request::Sync(sync(&member, Generation(1), &[])));
-    bench.written();
-    bench.ask(Request::Commit(Commit {
+    bench.send(Request::Sync(sync(&member, Generation(1), &[])));
+    bench.commit_writes();
+    bench.send(Request::Commit(OffsetCommit {
         member: member.as_str().into(),
         generation: Generation(1),
         ..commit(0, 7)
     }));
-    bench.written();
+    bench.commit_writes();
     (bench, member)
 }
 
-fn committed(bench: &mut Bench, commit: Commit) {
-    bench.ask(Request::Commit(commit));
-    bench.written();
+fn committed(fixture: &mut Fixture, commit: OffsetCommit) {
+    fixture.send(Request::Commit(commit));
+    fixture.commit_writes();
 }
 
 /// What is committed in partition 0 so many seconds later.
-fn after(bench: &mut Bench, seconds: u64) -> Option<i64> {
-    bench.pass(seconds);
-    bench.written();
-    bench.fetched(0)
+fn after(fixture: &mut Fixture, seconds: u64) -> Option<i64> {
+    fixture.advance(seconds);
+    fixture.commit_writes();
+    fixture.fetch_offset(0)
 }
 
 /// A group without members that has so many offsets.
-fn with_offsets(count: i32) -> Bench {
-    let mut bench = bench();
+fn with_offsets(count: i32) -> Fixture {
+    let mut bench = fixture();
     let offsets = (0..count).map(|partition| commit(partition, 7).offsets.remove(0));
     let offsets = offsets.collect();
     committed(
         &mut bench,
-        Commit {
+        OffsetCommit {
             offsets,
             ..commit(0, 7)
         },
@@ -81,106 +82,106 @@ fn with_offsets(count: i32) -> Bench {
 
 #[test]
 fn offsets_outside_of_a_group_go_one_by_one_and_the_group_with_the_last() {
-    let mut bench = with_offsets(1);
-    bench.pass(50);
-    committed(&mut bench, commit(1, 8));
+    let mut fixture = with_offsets(1);
+    fixture.advance(50);
+    committed(&mut fixture, commit(1, 8));
 
-    assert_eq!(after(&mut bench, 49), Some(7));
-    assert_eq!(after(&mut bench, 1), None);
-    assert_eq!((bench.fetched(1), bench.state()), (Some(8), "Empty"));
-    after(&mut bench, 50);
+    assert_eq!(after(&mut fixture, 49), Some(7));
+    assert_eq!(after(&mut fixture, 1), None);
+    assert_eq!((fixture.fetch_offset(1), fixture.state()), (Some(8), "Empty"));
+    after(&mut fixture, 50);
 
-    assert_eq!((bench.fetched(1), bench.state()), (None, "Dead"));
-    assert_eq!(bench.successor().shard.group_count(), 0);
-    let told = |with_group| Expired {
+    assert_eq!((fixture.fetch_offset(1), fixture.state()), (None, "Dead"));
+    assert_eq!(fixture.fail_over().shard.group_count(), 0);
+    let result = |with_group| ExpiredOffsets {
         group: GROUP.into(),
         offsets: 1,
-        with_group,
+        group_deleted: with_group,
     };
-    assert_eq!(bench.expired, [told(false), told(true)]);
+    assert_eq!(fixture.expired, [result(false), result(true)]);
 }
 
 #[test]
 fn offsets_count_from_the_last_members_leaving_also_at_a_successor() {
-    let (mut bench, member) = with_member(consumer("a", TOPIC));
-    assert_eq!(after(&mut bench, 497), Some(7), "its topic is read");
-    bench.left(&[&member]);
-    bench.pass(50);
+    let (mut fixture, member) = with_member(consumer("a", TOPIC));
+    assert_eq!(after(&mut fixture, 497), Some(7), "its topic is read");
+    fixture.leave(&[&member]);
+    fixture.advance(50);
 
-    for mut bench in [bench.successor(), bench] {
-        assert_eq!(after(&mut bench, 49), Some(7));
-        assert_eq!((after(&mut bench, 1), bench.state()), (None, "Dead"));
+    for mut fixture in [fixture.fail_over(), fixture] {
+        assert_eq!(after(&mut fixture, 49), Some(7));
+        assert_eq!((after(&mut fixture, 1), fixture.state()), (None, "Dead"));
     }
 }
 
 #[test]
 fn a_stable_group_loses_what_it_does_not_read_and_stays() {
-    let (mut bench, _) = with_member(consumer("a", "another"));
+    let (mut fixture, _) = with_member(consumer("a", "another"));
 
-    assert_eq!(after(&mut bench, 100), Some(7));
-    assert_eq!((after(&mut bench, 10), bench.state()), (None, "Stable"));
+    assert_eq!(after(&mut fixture, 100), Some(7));
+    assert_eq!((after(&mut fixture, 10), fixture.state()), (None, "Stable"));
 }
 
 /// BC-117: a member did not join again, and the others came back to a group without offsets.
 #[test]
 fn nothing_expires_while_a_group_rebalances() {
-    let (mut bench, member) = with_member(consumer("a", "another"));
-    bench.ask(Request::Join(consumer("b", "another")));
+    let (mut fixture, member) = with_member(consumer("a", "another"));
+    fixture.send(Request::Join(consumer("b", "another")));
     assert_eq!(
-        (after(&mut bench, 250), bench.state()),
+        (after(&mut fixture, 250), fixture.state()),
         (Some(7), "PreparingRebalance")
     );
 
-    bench.left(&[&member]);
+    fixture.leave(&[&member]);
     assert_eq!(
-        (after(&mut bench, 250), bench.state()),
+        (after(&mut fixture, 250), fixture.state()),
         (Some(7), "CompletingRebalance")
     );
 }
 
 #[test]
 fn members_whose_words_cannot_be_read_may_use_any_offset() {
-    let mut garbled = consumer("a", "another");
-    garbled.protocols[0].metadata = Bytes::from_static(b"?");
-    let of_another_kind = Join {
+    let mut malformed = consumer("a", "another");
+    malformed.protocols[0].metadata = Bytes::from_static(b"?");
+    let of_another_kind = JoinGroup {
         protocol_type: "connect".to_owned(),
         ..consumer("a", "another")
     };
 
-    assert_eq!(after(&mut with_member(garbled).0, 500), Some(7));
+    assert_eq!(after(&mut with_member(malformed).0, 500), Some(7));
     assert_eq!(after(&mut with_member(of_another_kind).0, 500), Some(7));
 }
 
 #[test]
 fn somebody_who_is_about_to_join_finds_the_offsets() {
-    let mut bench = with_offsets(1);
-    bench.pass(95);
-    let to = bench.ask(Request::Join(join("a", "")));
-    assert_eq!(bench.not_joined(to).0, Refusal::MemberIdRequired);
+    let mut fixture = with_offsets(1);
+    fixture.advance(95);
+    let to = fixture.send(Request::Join(join("a", "")));
+    assert_eq!(fixture.join_error(to).0, Refusal::MemberIdRequired);
 
-    assert_eq!(after(&mut bench, 5), Some(7));
-    assert_eq!(after(&mut bench, 10), None, "he did not come");
+    assert_eq!(after(&mut fixture, 5), Some(7));
+    assert_eq!(after(&mut fixture, 10), None, "he did not come");
 }
 
 #[test]
 fn an_offset_that_is_reset_in_an_empty_group_has_its_whole_time() {
-    let (mut bench, member) = with_member(consumer("a", TOPIC));
-    bench.left(&[&member]);
-    bench.pass(87);
-    committed(&mut bench, commit(0, 1));
+    let (mut fixture, member) = with_member(consumer("a", TOPIC));
+    fixture.leave(&[&member]);
+    fixture.advance(87);
+    committed(&mut fixture, commit(0, 1));
 
-    assert_eq!(after(&mut bench, 99), Some(1));
-    assert_eq!(after(&mut bench, 1), None);
+    assert_eq!(after(&mut fixture, 99), Some(1));
+    assert_eq!(after(&mut fixture, 1), None);
 }
 
 #[test]
 fn a_time_that_the_client_names_counts_instead_be_it_shorter_or_longer() {
     for seconds in [20, 300] {
-        let mut bench = bench();
+        let mut bench = fixture();
         let retention = Some(Duration::from_secs(seconds));
         committed(
             &mut bench,
-            Commit {
+            OffsetCommit {
                 retention,
                 ..commit(0, 7)
             },
@@ -193,48 +194,48 @@ fn a_time_that_the_client_names_counts_instead_be_it_shorter_or_longer() {
 
 #[test]
 fn an_empty_group_without_offsets_goes_at_the_next_look() {
-    let mut bench = bench();
-    let member = bench.stable("a");
-    bench.left(&[&member]);
+    let mut bench = fixture();
+    let member = bench.stable_group("a");
+    bench.leave(&[&member]);
     assert_eq!(bench.state(), "Empty");
 
     after(&mut bench, 7);
 
     assert_eq!(bench.state(), "Dead");
-    assert_eq!(bench.successor().shard.group_count(), 0);
+    assert_eq!(bench.fail_over().shard.group_count(), 0);
 }
 
 #[test]
 fn a_commit_that_is_being_written_is_not_overtaken() {
     for partition in [0, 1] {
-        let mut bench = with_offsets(1);
-        bench.pass(99);
-        bench.ask(Request::Commit(commit(partition, 8)));
+        let mut fixture = with_offsets(1);
+        fixture.advance(99);
+        fixture.send(Request::Commit(commit(partition, 8)));
 
-        after(&mut bench, 1);
+        after(&mut fixture, 1);
 
-        assert_eq!(bench.successor().fetched(partition), Some(8));
-        assert!(bench.expired.iter().all(|expired| !expired.with_group));
+        assert_eq!(fixture.fail_over().fetch_offset(partition), Some(8));
+        assert!(fixture.expired.iter().all(|expired| !expired.group_deleted));
     }
 }
 
 #[test]
 fn what_could_not_be_written_away_stays_until_the_next_look() {
-    let mut bench = with_offsets(1);
-    bench.pass(100);
-    bench.outcome(0, Outcome::Refused(Unwritten::Unavailable));
+    let mut fixture = with_offsets(1);
+    fixture.advance(100);
+    fixture.complete_write(0, WriteOutcome::Failed(WriteError::NotEnoughReplicas));
 
-    assert_eq!(after(&mut bench, 9), Some(7));
-    assert_eq!(after(&mut bench, 1), None);
+    assert_eq!(after(&mut fixture, 9), Some(7));
+    assert_eq!(after(&mut fixture, 1), None);
 }
 
 #[test]
 fn a_successor_waits_a_whole_interval_for_those_who_were_joining() {
-    let mut bench = with_offsets(1);
-    bench.ask(Request::Join(consumer("a", TOPIC)));
-    bench.pass(200);
+    let mut fixture = with_offsets(1);
+    fixture.send(Request::Join(consumer("a", TOPIC)));
+    fixture.advance(200);
 
-    let mut next = bench.successor();
+    let mut next = fixture.fail_over();
 
     assert_eq!(after(&mut next, 9), Some(7));
     assert_eq!(after(&mut next, 1), None);
@@ -242,15 +243,15 @@ fn a_successor_waits_a_whole_interval_for_those_who_were_joining() {
 
 #[test]
 fn a_group_record_without_a_time_leaves_it_to_the_commits() {
-    let mut bench = bench();
-    bench.pass(500);
+    let mut bench = fixture();
+    bench.advance(500);
     committed(&mut bench, commit(0, 7));
     bench.log.push(Record::Group {
         group: GROUP.into(),
         value: Some(GroupValue::default()),
     });
 
-    let mut next = bench.successor();
+    let mut next = bench.fail_over();
 
     assert_eq!(after(&mut next, 99), Some(7));
     assert_eq!(after(&mut next, 1), None);
@@ -258,43 +259,48 @@ fn a_group_record_without_a_time_leaves_it_to_the_commits() {
 
 #[test]
 fn the_longest_retention_keeps() {
-    let mut bench = Bench::new(Settings {
+    let mut fixture = Fixture::new(Settings {
         offsets_retention: Duration::MAX,
         ..settings()
     });
-    bench.pass(1);
-    committed(&mut bench, commit(0, 7));
+    fixture.advance(1);
+    committed(&mut fixture, commit(0, 7));
 
-    assert_eq!(after(&mut bench, 100_000), Some(7));
+    assert_eq!(after(&mut fixture, 100_000), Some(7));
 }
 
 #[test]
 fn many_offsets_go_in_small_writes_and_their_group_last() {
-    let mut bench = with_offsets(5_000);
+    let mut fixture = with_offsets(5_000);
 
-    bench.pass(100);
+    fixture.advance(100);
 
-    let longest = bench.pending.iter().map(|(_, records)| records.len()).max();
+    let longest = fixture.pending.iter().map(|(_, records)| records.len()).max();
     assert!(longest.unwrap() * 32 <= TOMBSTONES_BYTES_MAX);
-    bench.written();
+    fixture.commit_writes();
     assert!(matches!(
-        bench.log.last(),
+        fixture.log.last(),
         Some(Record::Group { value: None, .. })
     ));
-    assert_eq!(bench.successor().shard.group_count(), 0);
+    assert_eq!(fixture.fail_over().shard.group_count(), 0);
 }
 
 #[test]
 fn a_deletion_of_which_a_part_is_refused_is_refused() {
-    let mut bench = with_offsets(5_000);
-    let to = bench.ask(Request::Delete(GROUP.into()));
+    let mut fixture = with_offsets(5_000);
+    let to = fixture.send(Request::Delete(GROUP.into()));
 
-    bench.outcome(0, Outcome::Refused(Unwritten::Unavailable));
-    bench.written();
+    fixture.complete_write(0, WriteOutcome::Failed(WriteError::NotEnoughReplicas));
+    fixture.commit_writes();
 
     assert_eq!(
-        bench.answer(to),
-        Some(&Reply::Delete(Err(Refusal::Unwritten(Unwritten::Unavailable))))
+        fixture.response(to),
+        Some(&Reply::Delete(Err(Refusal::WriteFailed(
+            WriteError::NotEnoughReplicas
+        ))))
     );
-    assert_eq!((bench.fetched(0), bench.fetched(4_999)), (Some(7), None));
+    assert_eq!(
+        (fixture.fetch_offset(0), fixture.fetch_offset(4_999)),
+        (Some(7), None)
+    );
 }

@@ -2,21 +2,21 @@
 
 use std::time::Duration;
 
-use super::bench::{Bench, OLD, join, protocol, settings, sync};
+use super::bench::{Fixture, LEGACY_JOIN, join, protocol, settings, sync};
 use crate::group::{Generation, Protocol, Refusal, Reply, Request, Settings};
-use crate::shard::{Outcome, Unwritten};
+use crate::shard::{WriteError, WriteOutcome};
 
 #[test]
 fn the_first_member_is_told_its_id_waits_for_others_and_leads() {
-    let mut bench = Bench::new(settings());
+    let mut fixture = Fixture::new(settings());
 
-    let (to, member) = bench.enter("a");
+    let (to, member) = fixture.join_member("a");
     assert_eq!(member, "a-of-a");
-    bench.pass(2);
-    assert!(bench.answer(to).is_none(), "others may still come");
-    bench.pass(1);
+    fixture.advance(2);
+    assert!(fixture.response(to).is_none(), "others may still come");
+    fixture.advance(1);
 
-    let joined = bench.joined(to);
+    let joined = fixture.joined(to);
     assert_eq!(
         (joined.generation, joined.leader.as_str()),
         (Generation(1), "a-of-a")
@@ -26,80 +26,87 @@ fn the_first_member_is_told_its_id_waits_for_others_and_leads() {
 
 #[test]
 fn the_wait_for_others_is_prolonged_while_they_come_but_not_beyond_the_rebalance_timeout() {
-    let mut bench = Bench::new(settings());
-    let hasty = |name: &str, member: &str| {
-        Request::Join(crate::group::Join {
+    let mut fixture = Fixture::new(settings());
+    let short_timeout = |name: &str, member: &str| {
+        Request::Join(crate::group::JoinGroup {
             rebalance_timeout_ms: 5_000,
-            abilities: OLD,
+            capabilities: LEGACY_JOIN,
             ..join(name, member)
         })
     };
 
-    let first = bench.ask(hasty("a", ""));
-    bench.pass(2);
-    bench.ask(hasty("b", ""));
-    bench.pass(2);
-    assert!(bench.answer(first).is_none(), "b has come in the first part");
-    bench.ask(hasty("c", ""));
-    bench.pass(1);
+    let first = fixture.send(short_timeout("a", ""));
+    fixture.advance(2);
+    fixture.send(short_timeout("b", ""));
+    fixture.advance(2);
+    assert!(fixture.response(first).is_none(), "b has come in the first part");
+    fixture.send(short_timeout("c", ""));
+    fixture.advance(1);
 
-    assert_eq!(bench.joined(first).members.len(), 3, "five seconds are over");
+    assert_eq!(fixture.joined(first).members.len(), 3, "five seconds are over");
 }
 
 #[test]
 fn a_part_is_given_when_the_assignment_is_written() {
-    let mut bench = Bench::new(settings());
-    let (to, member) = bench.enter("a");
-    bench.pass(3);
-    bench.written();
-    let generation = bench.joined(to).generation;
+    let mut fixture = Fixture::new(settings());
+    let (to, member) = fixture.join_member("a");
+    fixture.advance(3);
+    fixture.commit_writes();
+    let generation = fixture.joined(to).generation;
 
-    let synced = bench.ask(Request::Sync(sync(&member, generation, &[(&member, "all")])));
-    assert!(bench.answer(synced).is_none());
-    assert_eq!(bench.state(), "CompletingRebalance");
-    bench.written();
+    let synced = fixture.send(Request::Sync(sync(&member, generation, &[(&member, "all")])));
+    assert!(fixture.response(synced).is_none());
+    assert_eq!(fixture.state(), "CompletingRebalance");
+    fixture.commit_writes();
 
-    assert!(matches!(bench.answer(synced), Some(Reply::Sync(Ok(part))) if &part.assignment[..] == b"all"));
-    assert_eq!(bench.state(), "Stable");
+    assert!(
+        matches!(fixture.response(synced), Some(Reply::Sync(Ok(part))) if &part.assignment[..] == b"all")
+    );
+    assert_eq!(fixture.state(), "Stable");
 }
 
 #[test]
 fn an_assignment_that_cannot_be_written_is_made_again() {
-    let mut bench = Bench::new(settings());
-    let (to, member) = bench.enter("a");
-    bench.pass(3);
-    bench.written();
-    let generation = bench.joined(to).generation;
-    let synced = bench.ask(Request::Sync(sync(&member, generation, &[])));
+    let mut fixture = Fixture::new(settings());
+    let (to, member) = fixture.join_member("a");
+    fixture.advance(3);
+    fixture.commit_writes();
+    let generation = fixture.joined(to).generation;
+    let synced = fixture.send(Request::Sync(sync(&member, generation, &[])));
 
-    bench.outcome(0, Outcome::Refused(Unwritten::Unavailable));
+    fixture.complete_write(0, WriteOutcome::Failed(WriteError::NotEnoughReplicas));
 
     assert_eq!(
-        bench.answer(synced),
-        Some(&Reply::Sync(Err(Refusal::Unwritten(Unwritten::Unavailable))))
+        fixture.response(synced),
+        Some(&Reply::Sync(Err(Refusal::WriteFailed(
+            WriteError::NotEnoughReplicas
+        ))))
     );
     assert_eq!(
-        bench.beat(&member, generation.0),
+        fixture.heartbeat(&member, generation.0),
         Err(Refusal::RebalanceInProgress)
     );
-    let again = bench.ask(Request::Join(join("a", &member)));
-    assert_eq!(bench.joined(again).generation, Generation(2));
+    let again = fixture.send(Request::Join(join("a", &member)));
+    assert_eq!(fixture.joined(again).generation, Generation(2));
 }
 
 #[test]
 fn a_newcomer_makes_the_others_join_again_and_the_leader_stays() {
-    let mut bench = Bench::new(settings());
-    let leader = bench.stable("a");
+    let mut fixture = Fixture::new(settings());
+    let leader = fixture.stable_group("a");
 
-    let (newcomer, _) = bench.enter("b");
-    assert_eq!(bench.beat(&leader, 1), Err(Refusal::RebalanceInProgress));
-    assert!(bench.answer(newcomer).is_none());
-    let again = bench.ask(Request::Join(join("a", &leader)));
+    let (new_member, _) = fixture.join_member("b");
+    assert_eq!(fixture.heartbeat(&leader, 1), Err(Refusal::RebalanceInProgress));
+    assert!(fixture.response(new_member).is_none());
+    let again = fixture.send(Request::Join(join("a", &leader)));
 
-    let (told, also) = (bench.joined(again), bench.joined(newcomer));
-    assert_eq!((told.generation, also.generation), (Generation(2), Generation(2)));
+    let (result, also) = (fixture.joined(again), fixture.joined(new_member));
     assert_eq!(
-        (told.members.len(), also.members.len()),
+        (result.generation, also.generation),
+        (Generation(2), Generation(2))
+    );
+    assert_eq!(
+        (result.members.len(), also.members.len()),
         (2, 0),
         "only the leader sees all"
     );
@@ -108,151 +115,154 @@ fn a_newcomer_makes_the_others_join_again_and_the_leader_stays() {
 
 #[test]
 fn who_does_not_join_again_in_time_is_out() {
-    let mut bench = Bench::new(settings());
-    let leader = bench.stable("a");
-    let (newcomer, id) = bench.enter("b");
-    let beats = 6;
-    for _ in 0..beats {
-        bench.pass(9);
-        assert_eq!(bench.beat(&leader, 1), Err(Refusal::RebalanceInProgress));
+    let mut fixture = Fixture::new(settings());
+    let leader = fixture.stable_group("a");
+    let (new_member, id) = fixture.join_member("b");
+    let heartbeats = 6;
+    for _ in 0..heartbeats {
+        fixture.advance(9);
+        assert_eq!(fixture.heartbeat(&leader, 1), Err(Refusal::RebalanceInProgress));
     }
-    assert!(bench.answer(newcomer).is_none());
+    assert!(fixture.response(new_member).is_none());
 
-    bench.pass(6);
+    fixture.advance(6);
 
-    assert_eq!(bench.joined(newcomer).leader.as_str(), id);
-    assert_eq!(bench.beat(&leader, 1), Err(Refusal::UnknownMember));
+    assert_eq!(fixture.joined(new_member).leader.as_str(), id);
+    assert_eq!(fixture.heartbeat(&leader, 1), Err(Refusal::UnknownMember));
 }
 
 #[test]
 fn a_silent_member_is_out_after_its_session_and_one_that_speaks_is_not() {
-    let mut bench = Bench::new(settings());
-    let member = bench.stable("a");
+    let mut fixture = Fixture::new(settings());
+    let member = fixture.stable_group("a");
     for _ in 0..3 {
-        bench.pass(9);
-        assert_eq!(bench.beat(&member, 1), Ok(()));
+        fixture.advance(9);
+        assert_eq!(fixture.heartbeat(&member, 1), Ok(()));
     }
 
-    bench.pass(10);
-    bench.written();
+    fixture.advance(10);
+    fixture.commit_writes();
 
-    assert_eq!(bench.state(), "Empty");
-    assert_eq!(bench.beat(&member, 1), Err(Refusal::UnknownMember));
+    assert_eq!(fixture.state(), "Empty");
+    assert_eq!(fixture.heartbeat(&member, 1), Err(Refusal::UnknownMember));
 }
 
 #[test]
 fn time_in_which_nobody_could_be_heard_is_excused() {
-    let mut bench = Bench::new(settings());
-    let member = bench.stable("a");
+    let mut fixture = Fixture::new(settings());
+    let member = fixture.stable_group("a");
 
-    bench.shard.excuse(Duration::from_secs(30));
-    bench.pass(35);
+    fixture.shard.postpone_timers(Duration::from_secs(30));
+    fixture.advance(35);
 
-    assert_eq!(bench.beat(&member, 1), Ok(()));
+    assert_eq!(fixture.heartbeat(&member, 1), Ok(()));
 }
 
 #[test]
 fn an_id_that_is_not_used_is_forgotten() {
-    let mut bench = Bench::new(settings());
-    let first = bench.ask(Request::Join(join("a", "")));
-    let member = bench.not_joined(first).1.to_owned();
-    bench.written();
-    assert_eq!(bench.state(), "Empty");
+    let mut fixture = Fixture::new(settings());
+    let first = fixture.send(Request::Join(join("a", "")));
+    let member = fixture.join_error(first).1.to_owned();
+    fixture.commit_writes();
+    assert_eq!(fixture.state(), "Empty");
 
-    bench.pass(10);
+    fixture.advance(10);
 
-    let late = bench.ask(Request::Join(join("a", &member)));
-    assert_eq!(bench.not_joined(late), (Refusal::UnknownMember, member.as_str()));
+    let late = fixture.send(Request::Join(join("a", &member)));
+    assert_eq!(
+        fixture.join_error(late),
+        (Refusal::UnknownMember, member.as_str())
+    );
 }
 
 #[test]
 fn members_that_never_ask_for_their_part_are_out() {
-    let mut bench = Bench::new(settings());
-    let (to, member) = bench.enter("a");
-    bench.pass(3);
-    bench.joined(to);
+    let mut fixture = Fixture::new(settings());
+    let (to, member) = fixture.join_member("a");
+    fixture.advance(3);
+    fixture.joined(to);
     for _ in 0..6 {
-        bench.pass(9);
-        assert_eq!(bench.beat(&member, 1), Ok(()));
+        fixture.advance(9);
+        assert_eq!(fixture.heartbeat(&member, 1), Ok(()));
     }
 
-    bench.pass(6);
-    bench.written();
+    fixture.advance(6);
+    fixture.commit_writes();
 
-    assert_eq!(bench.state(), "Empty");
+    assert_eq!(fixture.state(), "Empty");
 }
 
 #[test]
 fn the_protocol_with_the_most_votes_among_those_that_all_know_wins() {
-    let mut bench = Bench::new(settings());
+    let mut fixture = Fixture::new(settings());
     let knows = |name: &str, protocols: &[&str]| {
-        Request::Join(crate::group::Join {
+        Request::Join(crate::group::JoinGroup {
             protocols: protocols
                 .iter()
                 .map(|protocol| super::bench::protocol(protocol, name))
                 .collect(),
-            abilities: OLD,
+            capabilities: LEGACY_JOIN,
             ..join(name, "")
         })
     };
 
-    let first = bench.ask(knows("a", &["x", "a", "b"]));
-    bench.ask(knows("b", &["b", "a"]));
-    bench.ask(knows("c", &["b", "y", "a"]));
-    bench.pass(6);
+    let first = fixture.send(knows("a", &["x", "a", "b"]));
+    fixture.send(knows("b", &["b", "a"]));
+    fixture.send(knows("c", &["b", "y", "a"]));
+    fixture.advance(6);
 
-    let joined = bench.joined(first);
+    let joined = fixture.joined(first);
     assert_eq!(joined.protocol, "b");
     assert_eq!(
         &joined.members[0].metadata[..],
         b"a",
         "what a says of itself for b"
     );
-    let stranger = bench.ask(knows("d", &["y"]));
-    assert_eq!(bench.not_joined(stranger).0, Refusal::InconsistentProtocol);
+    let unknown = fixture.send(knows("d", &["y"]));
+    assert_eq!(fixture.join_error(unknown).0, Refusal::InconsistentProtocol);
 }
 
 #[test]
 fn a_protocol_that_stands_twice_counts_once() {
-    let mut bench = Bench::new(settings());
-    let twice = bench.ask(Request::Join(crate::group::Join {
+    let mut fixture = Fixture::new(settings());
+    let twice = fixture.send(Request::Join(crate::group::JoinGroup {
         protocols: vec![protocol("range", "1"), protocol("range", "2")],
-        abilities: OLD,
+        capabilities: LEGACY_JOIN,
         ..join("a", "")
     }));
-    bench.pass(3);
-    assert_eq!(&bench.joined(twice).members[0].metadata[..], b"1");
+    fixture.advance(3);
+    assert_eq!(&fixture.joined(twice).members[0].metadata[..], b"1");
 }
 
 #[test]
 fn a_full_group_takes_nobody() {
-    let mut bench = Bench::new(Settings {
+    let mut fixture = Fixture::new(Settings {
         members_max: 1,
         ..settings()
     });
-    let leader = bench.stable("a");
+    let leader = fixture.stable_group("a");
 
-    let second = bench.ask(Request::Join(join("b", "")));
+    let second = fixture.send(Request::Join(join("b", "")));
 
-    assert_eq!(bench.not_joined(second), (Refusal::GroupFull, ""));
-    assert_eq!(bench.beat(&leader, 1), Ok(()));
+    assert_eq!(fixture.join_error(second), (Refusal::GroupMaxSizeReached, ""));
+    assert_eq!(fixture.heartbeat(&leader, 1), Ok(()));
 }
 
 #[test]
 fn the_last_one_to_leave_ends_the_generation() {
-    let mut bench = Bench::new(settings());
-    let member = bench.stable("a");
+    let mut fixture = Fixture::new(settings());
+    let member = fixture.stable_group("a");
 
     assert_eq!(
-        bench.left(&[&member, &member]),
+        fixture.leave(&[&member, &member]),
         [Ok(()), Err(Refusal::UnknownMember)]
     );
 
-    assert_eq!(bench.state(), "Empty");
-    let (to, _) = bench.enter("a");
-    bench.pass(3);
+    assert_eq!(fixture.state(), "Empty");
+    let (to, _) = fixture.join_member("a");
+    fixture.advance(3);
     assert_eq!(
-        bench.joined(to).generation,
+        fixture.joined(to).generation,
         Generation(3),
         "being empty was the second"
     );
@@ -260,100 +270,106 @@ fn the_last_one_to_leave_ends_the_generation() {
 
 #[test]
 fn a_join_that_is_asked_again_is_answered_again() {
-    let mut bench = Bench::new(settings());
-    let (leader, follower) = bench.pair();
+    let mut fixture = Fixture::new(settings());
+    let (leader, follower) = fixture.stable_pair();
 
-    let same = bench.ask(Request::Join(join("b", &follower)));
+    let same = fixture.send(Request::Join(join("b", &follower)));
     assert_eq!(
-        bench.joined(same).generation,
+        fixture.joined(same).generation,
         Generation(2),
         "nothing has changed"
     );
-    let again = bench.ask(Request::Join(join("a", &leader)));
+    let again = fixture.send(Request::Join(join("a", &leader)));
 
     assert!(
-        bench.answer(again).is_none(),
+        fixture.response(again).is_none(),
         "a leader that joins again wants to assign again"
     );
-    assert_eq!(bench.beat(&follower, 2), Err(Refusal::RebalanceInProgress));
+    assert_eq!(fixture.heartbeat(&follower, 2), Err(Refusal::RebalanceInProgress));
 }
 
 #[test]
 fn what_is_wrong_with_a_join_is_said_in_order() {
-    let mut bench = Bench::new(settings());
-    let nameless = bench.ask(Request::Join(crate::group::Join {
+    let mut fixture = Fixture::new(settings());
+    let nameless = fixture.send(Request::Join(crate::group::JoinGroup {
         group: "".into(),
         session_timeout_ms: 1,
         ..join("a", "")
     }));
-    assert_eq!(bench.not_joined(nameless).0, Refusal::InvalidGroupId);
+    assert_eq!(fixture.join_error(nameless).0, Refusal::InvalidGroupId);
     for (timeout, allowed) in [
         (5_999, false),
         (6_000, true),
         (1_800_000, true),
         (1_800_001, false),
     ] {
-        let to = bench.ask(Request::Join(crate::group::Join {
+        let to = fixture.send(Request::Join(crate::group::JoinGroup {
             session_timeout_ms: timeout,
             ..join(&timeout.to_string(), "")
         }));
         assert_eq!(
-            bench.not_joined(to).0 != Refusal::InvalidSessionTimeout,
+            fixture.join_error(to).0 != Refusal::InvalidSessionTimeout,
             allowed,
             "{timeout}"
         );
     }
-    let stranger = bench.ask(Request::Join(join("a", "stranger")));
-    assert_eq!(bench.not_joined(stranger), (Refusal::UnknownMember, "stranger"));
+    let unknown = fixture.send(Request::Join(join("a", "stranger")));
+    assert_eq!(fixture.join_error(unknown), (Refusal::UnknownMember, "stranger"));
 }
 
 #[test]
 fn a_group_that_cannot_be_written_has_nobody_in_it() {
-    let mut bench = Bench::new(settings());
-    let to = bench.ask(Request::Join(crate::group::Join {
-        abilities: OLD,
+    let mut fixture = Fixture::new(settings());
+    let to = fixture.send(Request::Join(crate::group::JoinGroup {
+        capabilities: LEGACY_JOIN,
         ..join("a", "")
     }));
 
-    bench.outcome(0, Outcome::Refused(Unwritten::Unavailable));
+    fixture.complete_write(0, WriteOutcome::Failed(WriteError::NotEnoughReplicas));
 
-    assert_eq!(bench.not_joined(to).0, Refusal::Unwritten(Unwritten::Unavailable));
-    assert_eq!(bench.shard.group_count(), 0);
+    assert_eq!(
+        fixture.join_error(to).0,
+        Refusal::WriteFailed(WriteError::NotEnoughReplicas)
+    );
+    assert_eq!(fixture.shard.group_count(), 0);
 }
 
 /// Comparing every name with every name of every member took minutes, in which no group of the lane moved.
 #[test]
 fn protocols_by_the_hundred_thousand_are_compared_at_once() {
-    let mut bench = Bench::new(settings());
+    let mut fixture = Fixture::new(settings());
     let many = |first: &'static str| (0..100_000).map(move |n| protocol(&format!("{first}{n}"), "m"));
     let joins = |name: &str, protocols: Vec<Protocol>| {
-        Request::Join(crate::group::Join {
+        Request::Join(crate::group::JoinGroup {
             protocols,
-            abilities: OLD,
+            capabilities: LEGACY_JOIN,
             ..join(name, "")
         })
     };
-    let first = bench.ask(joins("a", many("a").collect()));
+    let first = fixture.send(joins("a", many("a").collect()));
 
-    let stranger = bench.ask(joins("b", many("b").collect()));
-    let other = bench.ask(joins("c", many("c").chain([protocol("a99999", "m")]).collect()));
-    bench.pass(60);
+    let unknown = fixture.send(joins("b", many("b").collect()));
+    let other = fixture.send(joins("c", many("c").chain([protocol("a99999", "m")]).collect()));
+    fixture.advance(60);
 
-    assert_eq!(bench.not_joined(stranger).0, Refusal::InconsistentProtocol);
-    assert_eq!(bench.joined(other).protocol, "a99999");
-    assert_eq!(bench.joined(first).protocol, "a99999");
+    assert_eq!(fixture.join_error(unknown).0, Refusal::InconsistentProtocol);
+    assert_eq!(fixture.joined(other).protocol, "a99999");
+    assert_eq!(fixture.joined(first).protocol, "a99999");
 }
 
 #[test]
 fn a_member_of_the_longest_name_gets_an_id_that_fits() {
-    let mut bench = Bench::new(settings());
+    let mut fixture = Fixture::new(settings());
     let name = "ü".repeat(16_383) + "x";
 
-    let first = bench.ask(Request::Join(crate::group::Join {
-        unique: "0123".repeat(9),
+    let first = fixture.send(Request::Join(crate::group::JoinGroup {
+        member_id_suffix: "0123".repeat(9),
         ..join(&name, "")
     }));
 
-    let (why, member) = bench.not_joined(first);
-    assert_eq!((why, member.len() <= 32_767), (Refusal::MemberIdRequired, true));
+    let (reason, member) = fixture.join_error(first);
+    assert_eq!(
+        (reason, member.len() <= 32_767),
+        (Refusal::MemberIdRequired, true)
+    );
 }

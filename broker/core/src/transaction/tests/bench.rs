@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use ids::{LeaderEpoch, Moment, ProducerId};
 
-use crate::shard::{Outcome, ReplyId, Stamp, WriteId};
+use crate::shard::{Now, ReplyId, WriteId, WriteOutcome};
 use crate::transaction::{
-    Add, Adding, Answer, Decision, Effect, End, Event, Init, Marked, Marking, Notice, Producer, Record,
-    Refusal, Reply, Request, Settings, Shard, Timeout, TopicPartition, Transaction, Version,
+    AddMode, AddPartitions, Effect, EndTxn, Event, InitProducerId, MarkerRequest, MarkerResult,
+    ProducerIdAndEpoch, Record, Refusal, Reply, Request, Settings, Shard, TopicPartition,
+    TransactionMetadata, TransactionVersion, TxnNotice, TxnResponse, TxnResult, TxnTimeout,
 };
 
 pub const ID: &str = "x";
@@ -18,17 +19,17 @@ pub const SETTINGS: Settings = Settings {
     abort_interval: Duration::from_secs(10),
     id_expiration_ms: 7_000_000,
     expiry_interval: Duration::from_secs(3_600),
-    hold_max: Duration::from_millis(100),
+    defer_timeout: Duration::from_millis(100),
 };
 
-pub struct Bench {
+pub struct Fixture {
     shard: Shard,
     now: Moment,
-    under: LeaderEpoch,
-    answers: BTreeMap<ReplyId, Reply>,
-    asked: u64,
+    coordinator_epoch: LeaderEpoch,
+    responses: BTreeMap<ReplyId, Reply>,
+    request_count: u64,
     /// The cluster's.
-    pub level: Version,
+    pub level: TransactionVersion,
     /// The next that the controller gives, if it gives any.
     pub next_id: Option<i64>,
     /// Asked for and not settled.
@@ -36,57 +37,67 @@ pub struct Bench {
     /// Committed.
     pub log: Vec<Record>,
     /// Asked for and not answered.
-    pub markings: Vec<Marking>,
-    pub notices: Vec<Notice>,
+    pub marker_requests: Vec<MarkerRequest>,
+    pub notices: Vec<TxnNotice>,
 }
 
-impl Bench {
-    pub fn new() -> Bench {
-        Bench::after(Vec::new(), Moment::START, LeaderEpoch(3), Some(100))
+impl Fixture {
+    pub fn new() -> Fixture {
+        Fixture::from_log(Vec::new(), Moment::START, LeaderEpoch(3), Some(100))
     }
 
     /// One whose log has the id at this epoch.
-    pub fn at_epoch(epoch: i16) -> (Bench, Producer) {
-        let mut bench = Bench::new();
-        bench.init(None).unwrap();
-        let held = bench.log[0].value.as_mut().unwrap();
-        held.producer.epoch = epoch;
-        let producer = held.producer;
-        (bench.successor(), producer)
+    pub fn at_epoch(epoch: i16) -> (Fixture, ProducerIdAndEpoch) {
+        let mut fixture = Fixture::new();
+        fixture.init(None).unwrap();
+        let txn = fixture.log[0].value.as_mut().unwrap();
+        txn.producer.epoch = epoch;
+        let producer = txn.producer;
+        (fixture.fail_over(), producer)
     }
 
     /// The next leader, which has read what is committed, and nothing that no record holds.
-    pub fn successor(&self) -> Bench {
+    pub fn fail_over(&self) -> Fixture {
         let mut log = self.log.clone();
         log.iter_mut()
             .flat_map(|record| &mut record.value)
             .for_each(|value| value.last_epoch = None);
-        Bench::after(log, self.now, LeaderEpoch(self.under.0 + 1), self.next_id)
+        Fixture::from_log(
+            log,
+            self.now,
+            LeaderEpoch(self.coordinator_epoch.0 + 1),
+            self.next_id,
+        )
     }
 
-    fn after(log: Vec<Record>, now: Moment, under: LeaderEpoch, next_id: Option<i64>) -> Bench {
+    fn from_log(
+        log: Vec<Record>,
+        now: Moment,
+        coordinator_epoch: LeaderEpoch,
+        next_id: Option<i64>,
+    ) -> Fixture {
         let mut shard = Shard::new(SETTINGS);
         log.iter().for_each(|record| shard.replay(record.clone()));
-        let mut bench = Bench {
+        let mut fixture = Fixture {
             shard,
             now,
-            under,
-            answers: BTreeMap::new(),
-            asked: 0,
-            level: Version::Two,
+            coordinator_epoch,
+            responses: BTreeMap::new(),
+            request_count: 0,
+            level: TransactionVersion::Two,
             next_id,
             pending: Vec::new(),
             log,
-            markings: Vec::new(),
+            marker_requests: Vec::new(),
             notices: Vec::new(),
         };
-        let effects = bench.shard.begin(under, bench.stamp());
-        bench.carry_out(effects);
-        bench
+        let effects = fixture.shard.on_loaded(coordinator_epoch, fixture.clock());
+        fixture.apply_effects(effects);
+        fixture
     }
 
-    fn stamp(&self) -> Stamp {
-        Stamp {
+    fn clock(&self) -> Now {
+        Now {
             now: self.now,
             wall_ms: i64::try_from(self.now.since_start().as_millis()).unwrap(),
         }
@@ -94,86 +105,86 @@ impl Bench {
 
     fn step(&mut self, event: Event) {
         let request = match &event {
-            Event::Asked(_, request) => Some(request),
+            Event::Request(_, request) => Some(request),
             _ => None,
         };
-        self.shard.supply(self.level, request, || {
+        self.shard.provide_producer_id(self.level, request, || {
             let id = self.next_id?;
             self.next_id = Some(id + 1);
             Some(ProducerId(id))
         });
-        let effects = self.shard.step(event, self.stamp());
-        self.carry_out(effects);
+        let effects = self.shard.step(event, self.clock());
+        self.apply_effects(effects);
     }
 
-    fn carry_out(&mut self, effects: Vec<Effect>) {
+    fn apply_effects(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Append { write, records } => self.pending.push((write, records)),
                 Effect::Reply { to, reply } => {
-                    assert!(self.answers.insert(to, reply).is_none(), "answered twice")
+                    assert!(self.responses.insert(to, reply).is_none(), "answered twice")
                 }
-                Effect::Mark(marking) => self.markings.push(marking),
+                Effect::WriteMarkers(marker_request) => self.marker_requests.push(marker_request),
                 Effect::Notice(notice) => self.notices.push(notice),
             }
         }
     }
 
-    pub fn ask(&mut self, request: Request) -> ReplyId {
-        self.asked += 1;
-        self.step(Event::Asked(ReplyId(self.asked), request));
-        ReplyId(self.asked)
+    pub fn send(&mut self, request: Request) -> ReplyId {
+        self.request_count += 1;
+        self.step(Event::Request(ReplyId(self.request_count), request));
+        ReplyId(self.request_count)
     }
 
-    pub fn answer(&self, to: ReplyId) -> Option<Reply> {
-        self.answers.get(&to).cloned()
+    pub fn response(&self, to: ReplyId) -> Option<Reply> {
+        self.responses.get(&to).cloned()
     }
 
     /// Asks, and lets the log take what follows.
-    pub fn told(&mut self, request: Request) -> Reply {
-        let to = self.ask(request);
-        self.written();
-        self.answer(to).unwrap()
+    pub fn call(&mut self, request: Request) -> Reply {
+        let to = self.send(request);
+        self.commit_writes();
+        self.response(to).unwrap()
     }
 
     /// The log takes everything that waits.
-    pub fn written(&mut self) {
+    pub fn commit_writes(&mut self) {
         while !self.pending.is_empty() {
-            self.outcome(Outcome::Committed);
+            self.complete_write(WriteOutcome::Committed);
         }
     }
 
     /// What became of the oldest write.
-    pub fn outcome(&mut self, outcome: Outcome) {
+    pub fn complete_write(&mut self, outcome: WriteOutcome) {
         let (write, records) = self.pending[0].clone();
-        if outcome != Outcome::Overdue {
+        if outcome != WriteOutcome::TimedOut {
             self.pending.remove(0);
         }
-        if outcome == Outcome::Committed {
+        if outcome == WriteOutcome::Committed {
             self.log.extend(records);
         }
-        self.step(Event::Written(write, outcome));
+        self.step(Event::WriteCompleted(write, outcome));
     }
 
     /// The markers that were asked for are written, but for those of these partitions.
-    pub fn marked_but(&mut self, failing: &[i32]) {
-        for Marking { id, partitions, .. } in std::mem::take(&mut self.markings) {
+    pub fn write_markers_except(&mut self, failing: &[i32]) {
+        for MarkerRequest { id, partitions, .. } in std::mem::take(&mut self.marker_requests) {
             let (failed, done) = partitions
                 .into_iter()
                 .partition(|(_, index)| failing.contains(index));
-            self.step(Event::Marked(Marked { id, done, failed }));
+            self.step(Event::MarkersWritten(MarkerResult { id, done, failed }));
         }
     }
 
     /// Whatever is under way comes to its end.
-    pub fn settle(&mut self) {
-        self.written();
-        self.marked_but(&[]);
-        self.written();
+    pub fn drain(&mut self) {
+        self.commit_writes();
+        self.write_markers_except(&[]);
+        self.commit_writes();
     }
 
     /// Time passes; every timer fires when it is due.
-    pub fn pass(&mut self, millis: u64) {
+    pub fn advance(&mut self, millis: u64) {
         let until = self.now.after(Duration::from_millis(millis));
         while let Some(due) = self.shard.next_tick().filter(|due| *due <= until) {
             self.now = self.now.max(due);
@@ -182,42 +193,42 @@ impl Bench {
         self.now = until;
     }
 
-    pub fn init(&mut self, expected: Option<Producer>) -> Result<Producer, Refusal> {
-        self.told(init(ID, expected)).map(named)
+    pub fn init(&mut self, expected: Option<ProducerIdAndEpoch>) -> Result<ProducerIdAndEpoch, Refusal> {
+        self.call(init(ID, expected)).map(expect_producer)
     }
 
     pub fn end(
         &mut self,
-        producer: Producer,
-        decision: Decision,
-        version: Version,
-    ) -> Result<Producer, Refusal> {
-        self.told(end(producer, decision, version)).map(named)
+        producer: ProducerIdAndEpoch,
+        txn_result: TxnResult,
+        version: TransactionVersion,
+    ) -> Result<ProducerIdAndEpoch, Refusal> {
+        self.call(end(producer, txn_result, version)).map(expect_producer)
     }
 
     /// A new producer with partitions 0 and 1 in its transaction.
-    pub fn begun(&mut self) -> Producer {
+    pub fn begin_txn(&mut self) -> ProducerIdAndEpoch {
         let producer = self.init(None).unwrap();
-        self.told(add(producer, &[0, 1])).unwrap();
+        self.call(add(producer, &[0, 1])).unwrap();
         producer
     }
 
-    pub fn described(&mut self) -> Option<Transaction> {
-        let to = self.ask(Request::Describe(ID.into()));
-        match self.answer(to).unwrap() {
-            Ok(Answer::Described(held)) => Some(*held),
+    pub fn describe(&mut self) -> Option<TransactionMetadata> {
+        let to = self.send(Request::Describe(ID.into()));
+        match self.response(to).unwrap() {
+            Ok(TxnResponse::Description(txn)) => Some(*txn),
             _ => None,
         }
     }
 
     pub fn state(&mut self) -> &'static str {
-        self.described().map_or("Dead", |held| held.state.name())
+        self.describe().map_or("Dead", |txn| txn.state.name())
     }
 }
 
-fn named(answer: Answer) -> Producer {
-    match answer {
-        Answer::Producer(producer) => producer,
+fn expect_producer(response: TxnResponse) -> ProducerIdAndEpoch {
+    match response {
+        TxnResponse::Producer(producer) => producer,
         other => panic!("{other:?}"),
     }
 }
@@ -226,33 +237,33 @@ pub fn partitions(indexes: &[i32]) -> Vec<TopicPartition> {
     indexes.iter().map(|index| ("t".into(), *index)).collect()
 }
 
-pub fn init(id: &str, expected: Option<Producer>) -> Request {
-    let timeout = Timeout::After(TIMEOUT_MS);
-    Request::Init(id.into(), Init { timeout, expected })
+pub fn init(id: &str, expected: Option<ProducerIdAndEpoch>) -> Request {
+    let timeout = TxnTimeout::After(TIMEOUT_MS);
+    Request::Init(id.into(), InitProducerId { timeout, expected })
 }
 
-pub fn add(producer: Producer, indexes: &[i32]) -> Request {
-    adding(producer, indexes, Adding::Adds(Version::Two))
+pub fn add(producer: ProducerIdAndEpoch, indexes: &[i32]) -> Request {
+    add_with_mode(producer, indexes, AddMode::Add(TransactionVersion::Two))
 }
 
-pub fn adding(producer: Producer, indexes: &[i32], adding: Adding) -> Request {
+pub fn add_with_mode(producer: ProducerIdAndEpoch, indexes: &[i32], mode: AddMode) -> Request {
     let partitions = partitions(indexes);
     Request::Add(
         ID.into(),
-        Add {
+        AddPartitions {
             producer,
             partitions,
-            adding,
+            mode,
         },
     )
 }
 
-pub fn end(producer: Producer, decision: Decision, version: Version) -> Request {
+pub fn end(producer: ProducerIdAndEpoch, txn_result: TxnResult, version: TransactionVersion) -> Request {
     Request::End(
         ID.into(),
-        End {
+        EndTxn {
             producer,
-            decision,
+            txn_result,
             version,
         },
     )

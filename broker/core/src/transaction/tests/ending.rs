@@ -2,224 +2,240 @@
 
 use ids::LeaderEpoch;
 
-use super::bench::{Bench, ID, add, adding, end, init, partitions};
-use crate::shard::{Outcome, TOMBSTONES_BYTES_MAX, Unwritten};
-use crate::transaction::Decision::{Abort, Commit};
-use crate::transaction::Version::{Two, Zero};
-use crate::transaction::{Adding, Answer, Init, Notice, Refusal, Request, Timeout};
+use super::bench::{Fixture, ID, add, add_with_mode, end, init, partitions};
+use crate::shard::{TOMBSTONES_BYTES_MAX, WriteError, WriteOutcome};
+use crate::transaction::TransactionVersion::{Two, Zero};
+use crate::transaction::TxnResult::{Abort, Commit};
+use crate::transaction::{AddMode, InitProducerId, Refusal, Request, TxnNotice, TxnResponse, TxnTimeout};
 
-const ADDED: Option<Result<Answer, Refusal>> = Some(Ok(Answer::Absent(Vec::new())));
+const ADDED: Option<Result<TxnResponse, Refusal>> = Some(Ok(TxnResponse::MissingPartitions(Vec::new())));
 
 #[test]
 fn neither_answer_nor_marker_leaves_before_the_decision_is_committed() {
-    let mut bench = Bench::new();
-    let producer = bench.begun();
-    let to = bench.ask(end(producer, Commit, Two));
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    let to = fixture.send(end(producer, Commit, Two));
     assert_eq!(
-        (bench.answer(to), bench.markings.len(), bench.state()),
+        (
+            fixture.response(to),
+            fixture.marker_requests.len(),
+            fixture.state()
+        ),
         (None, 0, "Ongoing")
     );
 
-    bench.written();
-    assert_eq!(bench.answer(to), Some(Ok(Answer::Producer(producer.bumped()))));
-    let marking = &bench.markings[0];
+    fixture.commit_writes();
     assert_eq!(
-        (marking.marker.producer, marking.marker.decision),
+        fixture.response(to),
+        Some(Ok(TxnResponse::Producer(producer.bumped())))
+    );
+    let marker_request = &fixture.marker_requests[0];
+    assert_eq!(
+        (marker_request.marker.producer, marker_request.marker.txn_result),
         (producer.bumped(), Commit)
     );
-    assert_eq!(marking.partitions, partitions(&[0, 1]));
+    assert_eq!(marker_request.partitions, partitions(&[0, 1]));
 
-    bench.settle();
-    assert_eq!(bench.state(), "CompleteCommit");
+    fixture.drain();
+    assert_eq!(fixture.state(), "CompleteCommit");
 }
 
 #[test]
 fn a_marker_is_sent_again_until_it_is_written_and_only_where_it_is_missing() {
-    let mut bench = Bench::new();
-    let producer = bench.begun();
-    bench.end(producer, Abort, Two).unwrap();
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    fixture.end(producer, Abort, Two).unwrap();
     for _ in 0..100 {
-        bench.marked_but(&[1]);
-        bench.pass(250);
-        assert_eq!(bench.markings[0].partitions, partitions(&[1]));
+        fixture.write_markers_except(&[1]);
+        fixture.advance(250);
+        assert_eq!(fixture.marker_requests[0].partitions, partitions(&[1]));
     }
     assert_eq!(
-        bench.described().unwrap().partitions,
+        fixture.describe().unwrap().partitions,
         partitions(&[1]).into_iter().collect()
     );
-    let stuck = bench
+    let stuck = fixture
         .notices
         .iter()
-        .filter(|notice| matches!(notice, Notice::Stuck(..)));
+        .filter(|notice| matches!(notice, TxnNotice::Stuck(..)));
     assert_eq!(stuck.count(), 1);
 
-    bench.settle();
-    assert_eq!(bench.state(), "CompleteAbort");
+    fixture.drain();
+    assert_eq!(fixture.state(), "CompleteAbort");
 }
 
 #[test]
 fn the_next_coordinator_sends_all_markers_of_what_was_decided_under_its_own_epoch() {
-    let mut bench = Bench::new();
-    let producer = bench.begun();
-    bench.end(producer, Commit, Two).unwrap();
-    bench.marked_but(&[1]);
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    fixture.end(producer, Commit, Two).unwrap();
+    fixture.write_markers_except(&[1]);
 
-    let mut next = bench.successor();
-    assert_eq!(next.markings[0].partitions, partitions(&[0, 1]));
-    assert_eq!(next.markings[0].marker.coordinator_epoch, LeaderEpoch(4));
-    assert_eq!(next.end(producer, Commit, Two), Err(Refusal::Concurrent));
-    next.settle();
+    let mut next = fixture.fail_over();
+    assert_eq!(next.marker_requests[0].partitions, partitions(&[0, 1]));
+    assert_eq!(next.marker_requests[0].marker.coordinator_epoch, LeaderEpoch(4));
+    assert_eq!(
+        next.end(producer, Commit, Two),
+        Err(Refusal::ConcurrentTransactions)
+    );
+    next.drain();
     assert_eq!(next.end(producer, Commit, Two), Ok(producer.bumped()));
     assert_eq!(next.end(producer, Abort, Two), Err(Refusal::InvalidState));
 }
 
 #[test]
 fn the_next_transaction_waits_for_the_markers_and_is_written_with_the_completion() {
-    let mut bench = Bench::new();
-    let producer = bench.begun();
-    let next = bench.end(producer, Commit, Two).unwrap();
-    let asked = [bench.ask(add(next, &[1])), bench.ask(add(next, &[2]))];
-    assert!(bench.pending.is_empty());
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    let next = fixture.end(producer, Commit, Two).unwrap();
+    let requested = [fixture.send(add(next, &[1])), fixture.send(add(next, &[2]))];
+    assert!(fixture.pending.is_empty());
 
-    bench.marked_but(&[]);
-    assert_eq!((bench.pending.len(), bench.answer(asked[0])), (3, None));
-    bench.written();
-    assert_eq!(asked.map(|to| bench.answer(to)), [ADDED, ADDED]);
+    fixture.write_markers_except(&[]);
+    assert_eq!((fixture.pending.len(), fixture.response(requested[0])), (3, None));
+    fixture.commit_writes();
+    assert_eq!(requested.map(|to| fixture.response(to)), [ADDED, ADDED]);
     assert_eq!(
-        bench.described().unwrap().partitions,
+        fixture.describe().unwrap().partitions,
         partitions(&[1, 2]).into_iter().collect()
     );
 }
 
 #[test]
 fn it_waits_no_longer_than_is_configured() {
-    let mut bench = Bench::new();
-    let producer = bench.begun();
-    let next = bench.end(producer, Commit, Two).unwrap();
-    let to = bench.ask(add(next, &[1]));
-    bench.pass(99);
-    assert_eq!(bench.answer(to), None);
-    bench.pass(1);
-    assert_eq!(bench.answer(to), Some(Err(Refusal::Concurrent)));
-    bench.settle();
-    assert_eq!(bench.state(), "CompleteCommit");
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    let next = fixture.end(producer, Commit, Two).unwrap();
+    let to = fixture.send(add(next, &[1]));
+    fixture.advance(99);
+    assert_eq!(fixture.response(to), None);
+    fixture.advance(1);
+    assert_eq!(fixture.response(to), Some(Err(Refusal::ConcurrentTransactions)));
+    fixture.drain();
+    assert_eq!(fixture.state(), "CompleteCommit");
 }
 
 /// Held behind the next transaction's first request, they would count for that one: it has the same epoch.
 #[test]
 fn late_requests_of_a_producer_that_keeps_its_epoch_are_not_held() {
-    let mut bench = Bench::new();
-    let producer = bench.begun();
-    bench.end(producer, Commit, Zero).unwrap();
-    bench.ask(adding(producer, &[0], Adding::Adds(Zero)));
-    assert_eq!(bench.end(producer, Commit, Zero), Err(Refusal::Concurrent));
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    fixture.end(producer, Commit, Zero).unwrap();
+    fixture.send(add_with_mode(producer, &[0], AddMode::Add(Zero)));
     assert_eq!(
-        bench.told(adding(producer, &[0], Adding::VerifiesOnly)),
-        Err(Refusal::Concurrent)
+        fixture.end(producer, Commit, Zero),
+        Err(Refusal::ConcurrentTransactions)
     );
-    bench.settle();
-    assert_eq!(bench.state(), "Ongoing");
+    assert_eq!(
+        fixture.call(add_with_mode(producer, &[0], AddMode::VerifyOnly)),
+        Err(Refusal::ConcurrentTransactions)
+    );
+    fixture.drain();
+    assert_eq!(fixture.state(), "Ongoing");
 }
 
 #[test]
 fn nobody_is_told_that_a_partition_is_added_before_that_is_committed() {
-    let mut bench = Bench::new();
-    let producer = bench.init(None).unwrap();
-    let asked = [
+    let mut fixture = Fixture::new();
+    let producer = fixture.init(None).unwrap();
+    let requested = [
         add(producer, &[0]),
         add(producer, &[0]),
-        adding(producer, &[0], Adding::VerifiesOnly),
+        add_with_mode(producer, &[0], AddMode::VerifyOnly),
     ];
-    let asked = asked.map(|request| bench.ask(request));
-    assert_eq!(bench.pending.len(), 1);
+    let requested = requested.map(|request| fixture.send(request));
+    assert_eq!(fixture.pending.len(), 1);
 
-    bench.outcome(Outcome::Refused(Unwritten::Unavailable));
-    for to in asked {
+    fixture.complete_write(WriteOutcome::Failed(WriteError::NotEnoughReplicas));
+    for to in requested {
         assert_eq!(
-            bench.answer(to),
-            Some(Err(Refusal::Unwritten(Unwritten::Unavailable)))
+            fixture.response(to),
+            Some(Err(Refusal::WriteFailed(WriteError::NotEnoughReplicas)))
         );
     }
-    let verified = bench.told(adding(producer, &[0], Adding::VerifiesOnly));
-    assert_eq!(verified, Ok(Answer::Absent(partitions(&[0]))));
+    let verified = fixture.call(add_with_mode(producer, &[0], AddMode::VerifyOnly));
+    assert_eq!(verified, Ok(TxnResponse::MissingPartitions(partitions(&[0]))));
 }
 
 #[test]
 fn a_completion_that_the_log_refuses_is_written_again_without_further_markers() {
-    let mut bench = Bench::new();
-    let producer = bench.begun();
-    let next = bench.end(producer, Commit, Two).unwrap();
-    bench.ask(add(next, &[5]));
-    bench.marked_but(&[]);
-    bench.outcome(Outcome::Refused(Unwritten::Unavailable));
-    bench.outcome(Outcome::Refused(Unwritten::Unavailable));
-    assert_eq!(bench.state(), "PrepareCommit");
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    let next = fixture.end(producer, Commit, Two).unwrap();
+    fixture.send(add(next, &[5]));
+    fixture.write_markers_except(&[]);
+    fixture.complete_write(WriteOutcome::Failed(WriteError::NotEnoughReplicas));
+    fixture.complete_write(WriteOutcome::Failed(WriteError::NotEnoughReplicas));
+    assert_eq!(fixture.state(), "PrepareCommit");
 
-    bench.pass(100);
-    bench.written();
-    assert_eq!((bench.state(), bench.markings.len()), ("CompleteCommit", 0));
+    fixture.advance(100);
+    fixture.commit_writes();
+    assert_eq!(
+        (fixture.state(), fixture.marker_requests.len()),
+        ("CompleteCommit", 0)
+    );
 }
 
 #[test]
 fn a_decision_that_nobody_waited_for_counts_when_it_is_committed() {
-    let mut bench = Bench::new();
-    let producer = bench.begun();
-    let to = bench.ask(end(producer, Commit, Two));
-    bench.outcome(Outcome::Overdue);
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    let to = fixture.send(end(producer, Commit, Two));
+    fixture.complete_write(WriteOutcome::TimedOut);
     assert_eq!(
-        bench.answer(to),
-        Some(Err(Refusal::Unwritten(Unwritten::Unavailable)))
+        fixture.response(to),
+        Some(Err(Refusal::WriteFailed(WriteError::NotEnoughReplicas)))
     );
 
-    bench.pass(100_000);
-    assert_eq!(bench.pending.len(), 1, "no timeout aborts behind it");
-    bench.settle();
-    assert_eq!(bench.end(producer, Commit, Two), Ok(producer.bumped()));
+    fixture.advance(100_000);
+    assert_eq!(fixture.pending.len(), 1, "no timeout aborts behind it");
+    fixture.drain();
+    assert_eq!(fixture.end(producer, Commit, Two), Ok(producer.bumped()));
 }
 
 #[test]
 fn a_transaction_is_aborted_after_its_timeout_unless_an_external_coordinator_ends_it() {
-    let mut bench = Bench::new();
-    let producer = bench.begun();
-    bench.pass(30_000);
-    bench.told(add(producer, &[2])).unwrap();
-    bench.pass(39_999);
-    assert!(bench.pending.is_empty());
-    bench.pass(1);
-    bench.settle();
-    assert_eq!(bench.state(), "CompleteAbort");
-    assert_eq!(bench.told(add(producer, &[2])), Err(Refusal::Fenced));
-    assert_eq!(bench.end(producer, Commit, Zero), Err(Refusal::Fenced));
-    assert_eq!(bench.end(producer, Commit, Two), Err(Refusal::InvalidState));
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    fixture.advance(30_000);
+    fixture.call(add(producer, &[2])).unwrap();
+    fixture.advance(39_999);
+    assert!(fixture.pending.is_empty());
+    fixture.advance(1);
+    fixture.drain();
+    assert_eq!(fixture.state(), "CompleteAbort");
+    assert_eq!(fixture.call(add(producer, &[2])), Err(Refusal::ProducerFenced));
+    assert_eq!(fixture.end(producer, Commit, Zero), Err(Refusal::ProducerFenced));
+    assert_eq!(fixture.end(producer, Commit, Two), Err(Refusal::InvalidState));
 
-    let (timeout, expected) = (Timeout::Never, None);
-    bench
-        .told(Request::Init(ID.into(), Init { timeout, expected }))
+    let (timeout, expected) = (TxnTimeout::Never, None);
+    fixture
+        .call(Request::Init(ID.into(), InitProducerId { timeout, expected }))
         .unwrap();
-    bench.told(add(producer.bumped().bumped(), &[0])).unwrap();
-    bench.pass(u64::from(i32::MAX.unsigned_abs()) + 20_000);
-    assert_eq!((bench.pending.len(), bench.state()), (0, "Ongoing"));
+    fixture.call(add(producer.bumped().bumped(), &[0])).unwrap();
+    fixture.advance(u64::from(i32::MAX.unsigned_abs()) + 20_000);
+    assert_eq!((fixture.pending.len(), fixture.state()), (0, "Ongoing"));
 }
 
 #[test]
 fn ids_that_are_not_used_go_in_batches_that_any_log_takes() {
-    let mut bench = Bench::new();
+    let mut fixture = Fixture::new();
     for number in 0..2_000 {
-        bench.told(init(&format!("id-{number}"), None)).unwrap();
+        fixture.call(init(&format!("id-{number}"), None)).unwrap();
     }
-    bench.pass(3_600_000);
-    bench.init(None).unwrap();
-    bench.pass(3_600_000);
+    fixture.advance(3_600_000);
+    fixture.init(None).unwrap();
+    fixture.advance(3_600_000);
 
-    let sizes = bench
+    let sizes = fixture
         .pending
         .iter()
         .map(|(_, records)| records.iter().map(|record| 32 + record.id.as_str().len()).sum());
-    assert!(1 < bench.pending.len() && sizes.into_iter().all(|size: usize| size <= TOMBSTONES_BYTES_MAX));
+    assert!(1 < fixture.pending.len() && sizes.into_iter().all(|size: usize| size <= TOMBSTONES_BYTES_MAX));
     // Who comes back meanwhile is a new producer, and stays.
-    let back = bench.told(init("id-7", None));
-    assert!(matches!(back, Ok(Answer::Producer(producer)) if producer.epoch == 0));
-    let Ok(Answer::Listed(left)) = bench.successor().told(Request::List) else {
+    let back = fixture.call(init("id-7", None));
+    assert!(matches!(back, Ok(TxnResponse::Producer(producer)) if producer.epoch == 0));
+    let Ok(TxnResponse::Listing(left)) = fixture.fail_over().call(Request::List) else {
         panic!("no list")
     };
     assert_eq!(
