@@ -11,7 +11,7 @@ use partition_log::{CleanShutdown, EpochPolicy, LogBounds, TxnAppend};
 use wire::batch::Batch;
 
 /// What the core must know of a log.
-pub fn facts(bounds: LogBounds) -> LogOffsets {
+pub fn log_offsets(bounds: LogBounds) -> LogOffsets {
     LogOffsets::recovered(
         LogStart(bounds.log_start),
         LogEnd(bounds.log_end),
@@ -20,7 +20,7 @@ pub fn facts(bounds: LogBounds) -> LogOffsets {
 }
 
 /// The mark of an orderly stop as the core has it; nothing where it does not say whose it is.
-pub fn clean_stop_to_core(mark: &CleanShutdown) -> Option<CleanShutdownMarker> {
+pub fn parse_clean_shutdown(mark: &CleanShutdown) -> Option<CleanShutdownMarker> {
     Some(CleanShutdownMarker {
         epoch: BrokerEpoch(mark.broker_epoch?),
         unserved: mark.unserved.clone(),
@@ -28,7 +28,7 @@ pub fn clean_stop_to_core(mark: &CleanShutdown) -> Option<CleanShutdownMarker> {
 }
 
 /// The mark of an orderly stop as the log has it.
-pub fn clean_stop_to_log(stop: &CleanShutdownMarker) -> CleanShutdown {
+pub fn to_clean_shutdown(stop: &CleanShutdownMarker) -> CleanShutdown {
     CleanShutdown {
         broker_epoch: Some(stop.epoch.0),
         unserved: stop.unserved.clone(),
@@ -36,7 +36,7 @@ pub fn clean_stop_to_log(stop: &CleanShutdownMarker) -> CleanShutdown {
 }
 
 /// What a transaction version means to a log.
-pub fn epochs(version: TransactionVersion) -> EpochPolicy {
+pub fn epoch_policy(version: TransactionVersion) -> EpochPolicy {
     match version {
         TransactionVersion::Zero | TransactionVersion::One => EpochPolicy::Kept,
         TransactionVersion::Two => EpochPolicy::Bumped,
@@ -44,12 +44,12 @@ pub fn epochs(version: TransactionVersion) -> EpochPolicy {
 }
 
 /// Records with a guard, as the log takes them.
-pub fn guarded(guard: VerificationToken) -> TxnAppend {
+pub fn verified_records(guard: VerificationToken) -> TxnAppend {
     TxnAppend::Records(partition_log::VerificationGuard(guard.0))
 }
 
 /// A marker as the log takes it, with this time in ms since 1970.
-pub fn marker_to_log(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend) {
+pub fn marker_batch(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend) {
     let written = wire::batch::EndTxnMarker {
         producer_id: marker.producer.id.0,
         producer_epoch: marker.producer.epoch,
@@ -58,12 +58,14 @@ pub fn marker_to_log(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend) {
     };
     (
         written.to_batch(wall_ms),
-        TxnAppend::Marker(epochs(marker.version)),
+        TxnAppend::Marker(epoch_policy(marker.version)),
     )
 }
 
 /// Partitions as the wire has them: each topic once, with its numbers.
-pub fn by_topic<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> Vec<(String, Vec<i32>)> {
+pub fn group_by_topic<'a>(
+    partitions: impl IntoIterator<Item = &'a TopicPartition>,
+) -> Vec<(String, Vec<i32>)> {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for (topic, index) in partitions {
         topics.entry(topic.as_str()).or_default().push(*index);
@@ -75,7 +77,10 @@ pub fn by_topic<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) ->
 }
 
 /// The partitions of one topic from the wire.
-pub fn of_topic<'a>(topic: &str, indexes: &'a [i32]) -> impl Iterator<Item = TopicPartition> + use<'a> {
+pub fn topic_partitions<'a>(
+    topic: &str,
+    indexes: &'a [i32],
+) -> impl Iterator<Item = TopicPartition> + use<'a> {
     let topic = TopicName::from(topic);
     indexes.iter().map(move |index| (topic.clone(), *index))
 }

@@ -14,33 +14,33 @@ use millrace_proto::v1::{Refusal, RefusalKind};
 use partition_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError};
 use wire::ErrorCode;
 
-use crate::controllers::admin::Unanswered as Unforwarded;
+use crate::controllers::admin::ForwardError as Unforwarded;
 use crate::storage::event::DeletionFailure;
-use crate::storage::hosted::NotHere;
+use crate::storage::hosted::PartitionUnavailable;
 
 /// A partition is not served by this broker: a client looks for its leader again, or waits for the disk of this one.
-pub fn of_absence(why: NotHere) -> ErrorCode {
-    match why {
-        NotHere::Unopened => ErrorCode::KAFKA_STORAGE_ERROR,
-        NotHere::Unknown => ErrorCode::NOT_LEADER_OR_FOLLOWER,
+pub fn code_for_unavailable(reason: PartitionUnavailable) -> ErrorCode {
+    match reason {
+        PartitionUnavailable::LogOffline => ErrorCode::KAFKA_STORAGE_ERROR,
+        PartitionUnavailable::NotHosted => ErrorCode::NOT_LEADER_OR_FOLLOWER,
     }
 }
 
 /// A handler panicked.
-pub const CRASHED: ErrorCode = ErrorCode::UNKNOWN_SERVER_ERROR;
+pub const HANDLER_PANICKED: ErrorCode = ErrorCode::UNKNOWN_SERVER_ERROR;
 /// The client's time was over before there was an answer (R5.42).
-pub const OUT_OF_TIME: ErrorCode = ErrorCode::REQUEST_TIMED_OUT;
+pub const TIMED_OUT: ErrorCode = ErrorCode::REQUEST_TIMED_OUT;
 
 /// Why a controller gives no reply. What is too large for it is more than one request may ask for (R2.2).
-pub fn of_unforwarded(why: Unforwarded) -> ErrorCode {
-    match why {
-        Unforwarded::OutOfTime(_) => OUT_OF_TIME,
+pub fn code_for_forward_error(reason: Unforwarded) -> ErrorCode {
+    match reason {
+        Unforwarded::TimedOut(_) => TIMED_OUT,
         Unforwarded::TooLarge { .. } => ErrorCode::POLICY_VIOLATION,
     }
 }
 
 /// The code for a refusal of the controller.
-pub fn of_refusal(refusal: &Refusal) -> ErrorCode {
+pub fn code_for_refusal(refusal: &Refusal) -> ErrorCode {
     match refusal.kind() {
         // A client never learns that a controller changed: forwarding tries again until the time is over (R5.41).
         RefusalKind::NotActive | RefusalKind::TimedOut => ErrorCode::REQUEST_TIMED_OUT,
@@ -93,17 +93,17 @@ pub fn of_refusal(refusal: &Refusal) -> ErrorCode {
 }
 
 /// The text that goes with the refusal of a change to a topic. Out of time and over a quota, Kafka says nothing more (R0.4).
-pub fn text(code: ErrorCode, message: &str) -> Option<String> {
-    (![OUT_OF_TIME, ErrorCode::THROTTLING_QUOTA_EXCEEDED].contains(&code)).then(|| message.to_owned())
+pub fn error_message(code: ErrorCode, message: &str) -> Option<String> {
+    (![TIMED_OUT, ErrorCode::THROTTLING_QUOTA_EXCEEDED].contains(&code)).then(|| message.to_owned())
 }
 
 /// Whether a Produce error tells where the log starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LogStartShown {
+pub enum LogStartVisibility {
     /// It does.
-    Real,
+    Included,
     /// It says −1.
-    Hidden,
+    Omitted,
 }
 
 /// How an error of Produce looks to a client.
@@ -112,7 +112,7 @@ pub struct ProduceError {
     /// The code.
     pub code: ErrorCode,
     /// Whether the log start goes with it.
-    pub log_start: LogStartShown,
+    pub log_start: LogStartVisibility,
     /// The records that are at fault.
     pub records: Vec<RecordError>,
     /// What goes with them.
@@ -121,27 +121,27 @@ pub struct ProduceError {
 
 impl ProduceError {
     /// An error that says nothing but its code.
-    pub fn hidden(code: ErrorCode) -> ProduceError {
+    pub fn without_log_start(code: ErrorCode) -> ProduceError {
         ProduceError {
             code,
-            log_start: LogStartShown::Hidden,
+            log_start: LogStartVisibility::Omitted,
             records: Vec::new(),
             message: None,
         }
     }
 
     /// An error that also tells where the log starts.
-    pub fn real(code: ErrorCode) -> ProduceError {
+    pub fn with_log_start(code: ErrorCode) -> ProduceError {
         ProduceError {
-            log_start: LogStartShown::Real,
-            ..ProduceError::hidden(code)
+            log_start: LogStartVisibility::Included,
+            ..ProduceError::without_log_start(code)
         }
     }
 }
 
 /// Why a payload was refused before its partition was asked: the log start is never told.
-pub fn of_payload(refusal: &AppendRefusal) -> ProduceError {
-    ProduceError::hidden(match refusal {
+pub fn code_for_payload(refusal: &AppendRefusal) -> ProduceError {
+    ProduceError::without_log_start(match refusal {
         AppendRefusal::Corrupt { .. } => ErrorCode::CORRUPT_MESSAGE,
         AppendRefusal::ZstdUnsupported => ErrorCode::UNSUPPORTED_COMPRESSION_TYPE,
         _ => ErrorCode::INVALID_RECORD,
@@ -149,45 +149,47 @@ pub fn of_payload(refusal: &AppendRefusal) -> ProduceError {
 }
 
 /// Why an append failed.
-pub fn of_append(error: AppendError) -> ProduceError {
+pub fn code_for_append(error: AppendError) -> ProduceError {
     match error {
-        AppendError::Fault(_) => ProduceError::hidden(ErrorCode::KAFKA_STORAGE_ERROR),
-        AppendError::Rejected(refusal) => of_append_refusal(refusal),
+        AppendError::Fault(_) => ProduceError::without_log_start(ErrorCode::KAFKA_STORAGE_ERROR),
+        AppendError::Rejected(refusal) => code_for_append_refusal(refusal),
     }
 }
 
-fn of_append_refusal(refusal: AppendRefusal) -> ProduceError {
+fn code_for_append_refusal(refusal: AppendRefusal) -> ProduceError {
     use AppendRefusal as R;
     match refusal {
         R::NoBatch | R::MultipleBatches | R::UnsupportedMagic { .. } | R::ZstdUnsupported => {
-            of_payload(&refusal)
+            code_for_payload(&refusal)
         }
-        R::Corrupt { .. } => ProduceError::hidden(ErrorCode::CORRUPT_MESSAGE),
-        R::BatchTooLarge { .. } => ProduceError::hidden(ErrorCode::MESSAGE_TOO_LARGE),
-        R::RecordListTooLarge { .. } => ProduceError::hidden(ErrorCode::RECORD_LIST_TOO_LARGE),
+        R::Corrupt { .. } => ProduceError::without_log_start(ErrorCode::CORRUPT_MESSAGE),
+        R::BatchTooLarge { .. } => ProduceError::without_log_start(ErrorCode::MESSAGE_TOO_LARGE),
+        R::RecordListTooLarge { .. } => ProduceError::without_log_start(ErrorCode::RECORD_LIST_TOO_LARGE),
         R::BaseOffsetNotZero { .. } | R::Malformed { .. } | R::ControlBatch | R::MissingSequence { .. } => {
-            ProduceError::real(ErrorCode::INVALID_RECORD)
+            ProduceError::with_log_start(ErrorCode::INVALID_RECORD)
         }
         // Kafka answers both with UNKNOWN_SERVER_ERROR, which tells a producer nothing.
-        R::UnknownCodec { .. } => ProduceError::real(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE),
-        R::DecompressionFailed { .. } => ProduceError::real(ErrorCode::INVALID_RECORD),
-        R::InvalidRecords { records } => of_records(records),
-        R::StaleProducerEpoch { .. } => ProduceError::real(ErrorCode::INVALID_PRODUCER_EPOCH),
-        R::OutOfOrderSequence { .. } => ProduceError::real(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER),
+        R::UnknownCodec { .. } => ProduceError::with_log_start(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE),
+        R::DecompressionFailed { .. } => ProduceError::with_log_start(ErrorCode::INVALID_RECORD),
+        R::InvalidRecords { records } => code_for_records(records),
+        R::StaleProducerEpoch { .. } => ProduceError::with_log_start(ErrorCode::INVALID_PRODUCER_EPOCH),
+        R::OutOfOrderSequence { .. } => ProduceError::with_log_start(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER),
         R::TransactionOpen { .. } | R::TransactionEnded { .. } => {
-            ProduceError::real(ErrorCode::INVALID_TXN_STATE)
+            ProduceError::with_log_start(ErrorCode::INVALID_TXN_STATE)
         }
-        R::StaleGuard => ProduceError::hidden(ErrorCode::NOT_LEADER_OR_FOLLOWER),
-        R::StaleCoordinatorEpoch { .. } => ProduceError::real(ErrorCode::TRANSACTION_COORDINATOR_FENCED),
-        R::NotAtLogEnd { .. } => ProduceError::real(ErrorCode::UNKNOWN_SERVER_ERROR),
+        R::StaleGuard => ProduceError::without_log_start(ErrorCode::NOT_LEADER_OR_FOLLOWER),
+        R::StaleCoordinatorEpoch { .. } => {
+            ProduceError::with_log_start(ErrorCode::TRANSACTION_COORDINATOR_FENCED)
+        }
+        R::NotAtLogEnd { .. } => ProduceError::with_log_start(ErrorCode::UNKNOWN_SERVER_ERROR),
     }
 }
 
-fn of_records(records: Vec<RecordError>) -> ProduceError {
-    let concerns_time = records
+fn code_for_records(records: Vec<RecordError>) -> ProduceError {
+    let is_timestamp_error = records
         .iter()
         .any(|record| InvalidRecord::is_timestamp_error(&record.reason));
-    let code = if concerns_time {
+    let code = if is_timestamp_error {
         ErrorCode::INVALID_TIMESTAMP
     } else {
         ErrorCode::INVALID_RECORD
@@ -198,23 +200,27 @@ fn of_records(records: Vec<RecordError>) -> ProduceError {
     ));
     ProduceError {
         code,
-        log_start: LogStartShown::Real,
+        log_start: LogStartVisibility::Included,
         records,
         message,
     }
 }
 
 /// Why a partition would not take a batch at all.
-pub fn of_produce_refusal(refusal: ProduceRefusal) -> ProduceError {
+pub fn code_for_produce_refusal(refusal: ProduceRefusal) -> ProduceError {
     match refusal {
-        ProduceRefusal::NotLeader { .. } => ProduceError::hidden(ErrorCode::NOT_LEADER_OR_FOLLOWER),
-        ProduceRefusal::LogOffline => ProduceError::hidden(ErrorCode::KAFKA_STORAGE_ERROR),
-        ProduceRefusal::NotEnoughReplicas { .. } => ProduceError::real(ErrorCode::NOT_ENOUGH_REPLICAS),
+        ProduceRefusal::NotLeader { .. } => {
+            ProduceError::without_log_start(ErrorCode::NOT_LEADER_OR_FOLLOWER)
+        }
+        ProduceRefusal::LogOffline => ProduceError::without_log_start(ErrorCode::KAFKA_STORAGE_ERROR),
+        ProduceRefusal::NotEnoughReplicas { .. } => {
+            ProduceError::with_log_start(ErrorCode::NOT_ENOUGH_REPLICAS)
+        }
     }
 }
 
 /// How a wait for the in-sync replicas ended (F-38, F-41).
-pub fn of_wait(outcome: WaitOutcome) -> ErrorCode {
+pub fn code_for_wait(outcome: WaitOutcome) -> ErrorCode {
     match outcome {
         WaitOutcome::Replicated => ErrorCode::NONE,
         WaitOutcome::NotEnoughReplicasAfterAppend => ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND,
@@ -226,27 +232,27 @@ pub fn of_wait(outcome: WaitOutcome) -> ErrorCode {
 }
 
 /// Why no records are deleted (L-27).
-pub fn of_deletion(failure: &DeletionFailure) -> ErrorCode {
+pub fn code_for_deletion(failure: &DeletionFailure) -> ErrorCode {
     match failure {
         DeletionFailure::Refused(DeleteRecordsRefusal::NotLeader { .. }) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         DeletionFailure::Refused(DeleteRecordsRefusal::OutOfRange { .. }) => ErrorCode::OFFSET_OUT_OF_RANGE,
         DeletionFailure::Refused(DeleteRecordsRefusal::LogOffline) | DeletionFailure::Fault => {
             ErrorCode::KAFKA_STORAGE_ERROR
         }
-        DeletionFailure::NotByPolicy => ErrorCode::POLICY_VIOLATION,
+        DeletionFailure::PolicyViolation => ErrorCode::POLICY_VIOLATION,
     }
 }
 
 /// Why nothing was read.
-pub fn of_read(error: &ReadError) -> ErrorCode {
+pub fn code_for_read(error: &ReadError) -> ErrorCode {
     match error {
         ReadError::OffsetOutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,
-        ReadError::Fault(fault) => of_fault(fault),
+        ReadError::Fault(fault) => code_for_fault(fault),
     }
 }
 
 /// The machine failed, or its disk holds something else than was written.
-pub fn of_fault(fault: &LogFault) -> ErrorCode {
+pub fn code_for_fault(fault: &LogFault) -> ErrorCode {
     match fault {
         LogFault::Corrupt { .. } => ErrorCode::CORRUPT_MESSAGE,
         LogFault::DiskFull { .. } | LogFault::Exhausted { .. } | LogFault::Io { .. } => {
@@ -261,7 +267,7 @@ pub const NEGATIVE_FETCH_SIZE: ErrorCode = ErrorCode::INVALID_FETCH_SIZE;
 pub const UNKNOWN_ISOLATION: ErrorCode = ErrorCode::INVALID_REQUEST;
 
 /// Why a partition is not read (F-2 to F-7, F-22).
-pub fn of_fetch(refusal: &FetchRefusal) -> ErrorCode {
+pub fn code_for_fetch(refusal: &FetchRefusal) -> ErrorCode {
     match refusal {
         FetchRefusal::InconsistentTopicId { .. } => ErrorCode::INCONSISTENT_TOPIC_ID,
         FetchRefusal::LogOffline => ErrorCode::KAFKA_STORAGE_ERROR,
@@ -276,7 +282,7 @@ pub fn of_fetch(refusal: &FetchRefusal) -> ErrorCode {
 }
 
 /// Why a fetch session cannot be continued (F-18).
-pub fn of_session(refusal: &SessionRefusal) -> ErrorCode {
+pub fn code_for_session(refusal: &SessionRefusal) -> ErrorCode {
     match refusal {
         SessionRefusal::NotFound(_) => ErrorCode::FETCH_SESSION_ID_NOT_FOUND,
         SessionRefusal::InvalidEpoch { .. } => ErrorCode::INVALID_FETCH_SESSION_EPOCH,
@@ -285,8 +291,8 @@ pub fn of_session(refusal: &SessionRefusal) -> ErrorCode {
 }
 
 /// Why a coordinator gives no answer (G-1).
-pub fn of_unanswered(why: CoordinatorUnavailable) -> ErrorCode {
-    match why {
+pub fn code_for_coordinator(reason: CoordinatorUnavailable) -> ErrorCode {
+    match reason {
         CoordinatorUnavailable::NotCoordinator => ErrorCode::NOT_COORDINATOR,
         CoordinatorUnavailable::LoadInProgress => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
         CoordinatorUnavailable::LoadFailed => ErrorCode::COORDINATOR_NOT_AVAILABLE,
@@ -294,7 +300,7 @@ pub fn of_unanswered(why: CoordinatorUnavailable) -> ErrorCode {
 }
 
 /// Why a group does not do what it is asked (G-2, G-6 to G-58).
-pub fn of_group(refusal: group::Refusal) -> ErrorCode {
+pub fn code_for_group(refusal: group::Refusal) -> ErrorCode {
     use group::Refusal as R;
     match refusal {
         R::InvalidGroupId => ErrorCode::INVALID_GROUP_ID,
@@ -310,13 +316,13 @@ pub fn of_group(refusal: group::Refusal) -> ErrorCode {
         R::NonEmptyGroup => ErrorCode::NON_EMPTY_GROUP,
         R::SubscribedToTopic => ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC,
         R::MetadataTooLarge => ErrorCode::OFFSET_METADATA_TOO_LARGE,
-        R::WriteFailed(why) => of_unwritten(why),
+        R::WriteFailed(reason) => code_for_write_error(reason),
     }
 }
 
 /// Why a coordinator's write does not count (G-2, T-33).
-fn of_unwritten(why: WriteError) -> ErrorCode {
-    match why {
+fn code_for_write_error(reason: WriteError) -> ErrorCode {
+    match reason {
         WriteError::NotEnoughReplicas => ErrorCode::COORDINATOR_NOT_AVAILABLE,
         WriteError::NotLeader => ErrorCode::NOT_COORDINATOR,
         WriteError::Invalid => ErrorCode::UNKNOWN_SERVER_ERROR,
@@ -327,17 +333,17 @@ fn of_unwritten(why: WriteError) -> ErrorCode {
 }
 
 /// Why a group's coordinator has not written a marker: who sent it looks for a leader, not for a coordinator (T-28).
-pub fn of_group_marker(refusal: group::Refusal) -> ErrorCode {
+pub fn code_for_group_marker(refusal: group::Refusal) -> ErrorCode {
     match refusal {
         group::Refusal::WriteFailed(WriteError::NotEnoughReplicas | WriteError::NotLeader) => {
             ErrorCode::NOT_LEADER_OR_FOLLOWER
         }
-        refusal => of_group(refusal),
+        refusal => code_for_group(refusal),
     }
 }
 
 /// Why a transaction's coordinator does not do what it is asked (T-13 to T-33).
-pub fn of_transaction(refusal: transaction::Refusal) -> ErrorCode {
+pub fn code_for_transaction(refusal: transaction::Refusal) -> ErrorCode {
     use transaction::Refusal as R;
     match refusal {
         R::InvalidTimeout => ErrorCode::INVALID_TRANSACTION_TIMEOUT,
@@ -347,7 +353,7 @@ pub fn of_transaction(refusal: transaction::Refusal) -> ErrorCode {
         R::InvalidState => ErrorCode::INVALID_TXN_STATE,
         R::NotFound => ErrorCode::TRANSACTIONAL_ID_NOT_FOUND,
         R::NoProducerId => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
-        R::WriteFailed(why) => of_unwritten(why),
+        R::WriteFailed(reason) => code_for_write_error(reason),
     }
 }
 
@@ -357,24 +363,24 @@ pub const UNREACHABLE: ErrorCode = ErrorCode::NETWORK_EXCEPTION;
 /// What a producer is told of what its coordinator said to a partition's leader (T-21, T-22). `later` is the code at which a
 /// client of that request asks again: it would give up at one that speaks of a coordinator, or of a partition that it did not
 /// name (BC-110).
-pub fn of_verification(
+pub fn code_for_verification(
     code: ErrorCode,
     version: TransactionVersion,
-    knows_abortable: bool,
-    later: ErrorCode,
+    supports_abortable: bool,
+    retriable: ErrorCode,
 ) -> ErrorCode {
     match code {
         ErrorCode::PRODUCER_FENCED => ErrorCode::INVALID_PRODUCER_EPOCH,
-        ErrorCode::TRANSACTION_ABORTABLE if !knows_abortable => ErrorCode::INVALID_TXN_STATE,
+        ErrorCode::TRANSACTION_ABORTABLE if !supports_abortable => ErrorCode::INVALID_TXN_STATE,
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED => ErrorCode::INVALID_TXN_STATE,
-        ErrorCode::CONCURRENT_TRANSACTIONS if version != TransactionVersion::Two => later,
+        ErrorCode::CONCURRENT_TRANSACTIONS if version != TransactionVersion::Two => retriable,
         UNREACHABLE
         | ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
         | ErrorCode::COORDINATOR_NOT_AVAILABLE
         | ErrorCode::NOT_COORDINATOR
         // The coordinator has not heard of a new topic yet.
         | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
-        | ErrorCode::OPERATION_NOT_ATTEMPTED => later,
+        | ErrorCode::OPERATION_NOT_ATTEMPTED => retriable,
         code => code,
     }
 }

@@ -13,7 +13,7 @@ use tracing::error;
 pub fn spawn(name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
     tokio::spawn(async move {
         if AssertUnwindSafe(task).catch_unwind().await.is_err() {
-            end_the_process(name);
+            abort_process(name);
         }
     });
 }
@@ -22,21 +22,25 @@ pub fn spawn(name: &'static str, task: impl Future<Output = ()> + Send + 'static
 ///
 /// # Errors
 /// When the system gives no thread.
-pub fn thread(name: String, what: &'static str, body: impl FnOnce() + Send + 'static) -> std::io::Result<()> {
+pub fn spawn_thread(
+    name: String,
+    task: &'static str,
+    body: impl FnOnce() + Send + 'static,
+) -> std::io::Result<()> {
     std::thread::Builder::new()
         .name(name)
-        .spawn(move || call(what, body))?;
+        .spawn(move || call(task, body))?;
     Ok(())
 }
 
 /// Does something on this thread; a panic in it ends the process.
-pub fn call<T>(what: &'static str, body: impl FnOnce() -> T) -> T {
-    std::panic::catch_unwind(AssertUnwindSafe(body)).unwrap_or_else(|_| end_the_process(what))
+pub fn call<T>(task: &'static str, body: impl FnOnce() -> T) -> T {
+    std::panic::catch_unwind(AssertUnwindSafe(body)).unwrap_or_else(|_| abort_process(task))
 }
 
-fn end_the_process(what: &str) -> ! {
+fn abort_process(task: &str) -> ! {
     error!(
-        what,
+        what = task,
         "an essential part of this broker is broken; the process ends"
     );
     observe::stderr().drain();

@@ -9,12 +9,12 @@ use std::task::Poll;
 use futures::FutureExt;
 
 /// In the order in which they came.
-pub struct Few<F>(Vec<F>);
+pub struct SmallFutureSet<F>(Vec<F>);
 
-impl<F: Future + Unpin> Few<F> {
+impl<F: Future + Unpin> SmallFutureSet<F> {
     /// None yet.
-    pub const fn new() -> Few<F> {
-        Few(Vec::new())
+    pub const fn new() -> SmallFutureSet<F> {
+        SmallFutureSet(Vec::new())
     }
 
     /// One more.
@@ -23,14 +23,18 @@ impl<F: Future + Unpin> Few<F> {
     }
 
     /// Waits until one has ended, for ever where there is none; gives all that have, in order. Nothing is lost when it is dropped.
-    pub async fn ended(&mut self) -> Vec<F::Output> {
+    pub async fn next_completed(&mut self) -> Vec<F::Output> {
         poll_fn(|context| {
-            let mut ended = Vec::new();
-            self.0
-                .retain_mut(|future| future.poll_unpin(context).map(|end| ended.push(end)).is_pending());
-            match ended.is_empty() {
+            let mut completed = Vec::new();
+            self.0.retain_mut(|future| {
+                future
+                    .poll_unpin(context)
+                    .map(|output| completed.push(output))
+                    .is_pending()
+            });
+            match completed.is_empty() {
                 true => Poll::Pending,
-                false => Poll::Ready(ended),
+                false => Poll::Ready(completed),
             }
         })
         .await

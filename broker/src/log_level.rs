@@ -65,8 +65,8 @@ mod tests {
         ] {
             assert_eq!(parse(word), Some(level));
         }
-        for odd in ["info", "LOUD", ""] {
-            assert_eq!(parse(odd), None, "{odd}");
+        for unknown in ["info", "LOUD", ""] {
+            assert_eq!(parse(unknown), None, "{unknown}");
         }
     }
 

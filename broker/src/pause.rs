@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 /// Ends after this time, or never.
-pub async fn over(time: Option<Duration>) {
-    match time {
-        Some(time) => tokio::time::sleep(time).await,
+pub async fn sleep_or_pending(duration: Option<Duration>) {
+    match duration {
+        Some(duration) => tokio::time::sleep(duration).await,
         None => std::future::pending().await,
     }
 }

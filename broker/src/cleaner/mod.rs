@@ -20,9 +20,9 @@ use metadata::record::ConfigResource;
 use parking_lot::Mutex;
 use tracing::{error, info};
 
-use self::pace::Pace;
-use self::queue::Queue;
-use self::round::Outcome;
+use self::pace::Throttler;
+use self::queue::CleanerQueue;
+use self::round::CleaningOutcome;
 use crate::essential;
 use crate::node::Node;
 use crate::storage::event::LaneHandle;
@@ -30,38 +30,38 @@ use crate::storage::event::LaneHandle;
 /// `log.cleaner.backoff.ms=0` must not keep the lanes busy with questions.
 const BACKOFF_MIN: Duration = Duration::from_millis(10);
 
-struct Cleaner {
+struct LogCleaner {
     node: Arc<Node>,
-    pace: Pace,
-    queue: Mutex<Queue>,
+    throttler: Throttler,
+    queue: Mutex<CleanerQueue>,
 }
 
 /// Ends the threads when the task that started them is ended.
-struct Ending(Arc<Cleaner>);
+struct StopOnDrop(Arc<LogCleaner>);
 
-impl Drop for Ending {
+impl Drop for StopOnDrop {
     fn drop(&mut self) {
-        self.0.pace.stop();
+        self.0.throttler.stop();
     }
 }
 
 /// Keeps the cleaner at work, by the newest settings, for as long as it is polled.
 pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
-    let mut visible = node.visible();
+    let mut visible = node.applied_offset();
     // Values for all brokers come with the first metadata; so do the logs.
     let _ = visible.wait_for(|offset| 0 < offset.0).await;
-    let mut settings = settings_of(&node, &node.published.load().image);
-    let cleaner = Ending(Arc::new(Cleaner {
-        pace: Pace::new(settings, Arc::clone(&node.clock)),
-        queue: Mutex::new(Queue::new(lanes)),
+    let mut settings = effective_settings(&node, &node.published.load().image);
+    let cleaner = StopOnDrop(Arc::new(LogCleaner {
+        throttler: Throttler::new(settings, Arc::clone(&node.clock)),
+        queue: Mutex::new(CleanerQueue::new(lanes)),
         node: Arc::clone(&node),
     }));
     let mut started = 0;
     loop {
         while started < settings.threads {
             let (cleaner, index) = (Arc::clone(&cleaner.0), started);
-            match essential::thread(format!("cleaner-{index}"), "log cleaner", move || {
-                cleaner.work(index)
+            match essential::spawn_thread(format!("cleaner-{index}"), "log cleaner", move || {
+                cleaner.run_worker(index)
             }) {
                 Ok(()) => started += 1,
                 Err(error) => {
@@ -75,42 +75,42 @@ pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
             if visible.changed().await.is_err() {
                 return;
             }
-            settings = settings_of(&node, &node.published.load().image);
+            settings = effective_settings(&node, &node.published.load().image);
         }
         info!(?settings, "the log cleaner has other settings");
-        cleaner.0.pace.configure(settings);
+        cleaner.0.throttler.configure(settings);
     }
 }
 
-fn settings_of(node: &Node, image: &Image) -> CleanerSettings {
-    let given = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
-    let (own, cluster) = (
-        given(ConfigResource::Broker(node.id)),
-        given(ConfigResource::ClusterDefault),
+fn effective_settings(node: &Node, image: &Image) -> CleanerSettings {
+    let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
+    let (broker_config, cluster) = (
+        overrides(ConfigResource::Broker(node.id)),
+        overrides(ConfigResource::ClusterDefault),
     );
-    CleanerSettings::effective(&node.config, &own, &cluster)
+    CleanerSettings::effective(&node.config, &broker_config, &cluster)
 }
 
-impl Cleaner {
+impl LogCleaner {
     /// The life of one thread. One that is not wanted any more waits until it is.
-    fn work(&self, index: usize) {
+    fn run_worker(&self, index: usize) {
         host::lower_thread_priority();
-        while let Some(settings) = self.pace.when_wanted(index) {
-            let next = self.queue.lock().next(&self.node);
+        while let Some(settings) = self.throttler.wait_until_enabled(index) {
+            let next = self.queue.lock().next_log(&self.node);
             let Some(due) = next else {
-                self.pace.pause(settings.backoff.max(BACKOFF_MIN));
+                self.throttler.pause(settings.backoff.max(BACKOFF_MIN));
                 continue;
             };
-            let outcome = round::clean(&self.node, &due, &settings, |bytes, wanted| {
-                self.pace.moved(index, bytes, wanted)
+            let outcome = round::clean(&self.node, &due, &settings, |bytes, cancel_token| {
+                self.throttler.maybe_throttle(index, bytes, cancel_token)
             });
-            let has_got_on = matches!(outcome, Outcome::Cleaned);
+            let made_progress = matches!(outcome, CleaningOutcome::Cleaned);
             let is_last = self
                 .queue
                 .lock()
-                .ended(&self.node, &due, outcome, settings.backoff);
-            if is_last && !has_got_on {
-                self.pace.pause(settings.backoff.max(BACKOFF_MIN));
+                .on_finished(&self.node, &due, outcome, settings.backoff);
+            if is_last && !made_progress {
+                self.throttler.pause(settings.backoff.max(BACKOFF_MIN));
             }
         }
     }

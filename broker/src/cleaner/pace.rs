@@ -14,9 +14,9 @@ use partition_log::CancelToken;
 
 /// How soon a thread that is held back notices that its cleaning was called off; and how much of the time in which it moved
 /// nothing is to its credit.
-const LOOKED_AFTER: Duration = Duration::from_millis(100);
+const THROTTLE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-pub(super) struct Pace {
+pub(super) struct Throttler {
     clock: Arc<dyn Clock>,
     state: Mutex<State>,
     changed: Condvar,
@@ -26,17 +26,17 @@ struct State {
     /// Nothing once the broker stops.
     settings: Option<CleanerSettings>,
     /// What was moved and is not paid for by time yet, as of `at`; below zero it is credit.
-    owed_bytes: f64,
-    at: Moment,
+    debt_bytes: f64,
+    updated_at: Moment,
 }
 
-impl Pace {
-    pub(super) fn new(settings: CleanerSettings, clock: Arc<dyn Clock>) -> Pace {
-        Pace {
+impl Throttler {
+    pub(super) fn new(settings: CleanerSettings, clock: Arc<dyn Clock>) -> Throttler {
+        Throttler {
             state: Mutex::new(State {
                 settings: Some(settings),
-                owed_bytes: 0.0,
-                at: clock.now(),
+                debt_bytes: 0.0,
+                updated_at: clock.now(),
             }),
             clock,
             changed: Condvar::new(),
@@ -54,7 +54,7 @@ impl Pace {
     }
 
     /// Waits until there are to be more than `index` threads; nothing if the broker stops.
-    pub(super) fn when_wanted(&self, index: usize) -> Option<CleanerSettings> {
+    pub(super) fn wait_until_enabled(&self, index: usize) -> Option<CleanerSettings> {
         let mut state = self.state.lock();
         while state.settings?.threads <= index {
             self.changed.wait(&mut state);
@@ -71,28 +71,35 @@ impl Pace {
     }
 
     /// Thread `index` has read or written so much. Comes back when it may go on, or must not.
-    pub(super) fn moved(&self, index: usize, size_bytes: u64, cleaning: &CancelToken) -> ControlFlow<()> {
+    pub(super) fn maybe_throttle(
+        &self,
+        index: usize,
+        size_bytes: u64,
+        cleaning: &CancelToken,
+    ) -> ControlFlow<()> {
         // Whoever became ready meanwhile would wait for the end of this thread's turn.
         std::thread::yield_now();
         let mut state = self.state.lock();
-        let mut unpaid = size_bytes as f64;
+        let mut uncharged = size_bytes as f64;
         loop {
             let settings = state.settings.filter(|settings| index < settings.threads);
             let Some(settings) = settings.filter(|_| !cleaning.is_cancelled()) else {
                 return ControlFlow::Break(());
             };
             let now = self.clock.now();
-            let passed = now.since(std::mem::replace(&mut state.at, now));
+            let elapsed = now.since(std::mem::replace(&mut state.updated_at, now));
             let Some(rate) = settings.bytes_per_second.map(|rate| rate as f64) else {
-                state.owed_bytes = 0.0;
+                state.debt_bytes = 0.0;
                 return ControlFlow::Continue(());
             };
-            let left = state.owed_bytes - passed.as_secs_f64() * rate;
-            state.owed_bytes = left.max(-LOOKED_AFTER.as_secs_f64() * rate) + std::mem::take(&mut unpaid);
-            if state.owed_bytes <= 0.0 {
+            let remaining = state.debt_bytes - elapsed.as_secs_f64() * rate;
+            state.debt_bytes =
+                remaining.max(-THROTTLE_CHECK_INTERVAL.as_secs_f64() * rate) + std::mem::take(&mut uncharged);
+            if state.debt_bytes <= 0.0 {
                 return ControlFlow::Continue(());
             }
-            let wait = Duration::from_secs_f64((state.owed_bytes / rate).min(LOOKED_AFTER.as_secs_f64()));
+            let wait =
+                Duration::from_secs_f64((state.debt_bytes / rate).min(THROTTLE_CHECK_INTERVAL.as_secs_f64()));
             self.changed.wait_for(&mut state, wait);
         }
     }

@@ -11,143 +11,160 @@ use partition_log::{CleaningError, LogFault, TopicPartition};
 use tokio::sync::oneshot;
 use tracing::{error, info};
 
-use super::round::{DueLog, Outcome};
+use super::round::{CleaningOutcome, LogToClean};
 use crate::node::Node;
-use crate::storage::cleaning::Uncleanable;
+use crate::storage::cleaning::UncleanableLog;
 use crate::storage::event::{Event, LaneHandle};
-use crate::storage::hosted::Hosted;
+use crate::storage::hosted::PartitionHandle;
 
 /// Bounds of the pause before a log is tried again; it doubles with each failure.
-const TRIED_AGAIN: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(600));
+const RETRY_BACKOFF_RANGE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(600));
 
-pub(super) struct Queue {
+#[doc(alias = "LogCleanerManager")]
+pub(super) struct CleanerQueue {
     lanes: Vec<LaneHandle>,
     /// As they were found at the last look, the most urgent last.
-    due: Vec<DueLog>,
-    at_work: BTreeSet<TopicPartition>,
-    failed: BTreeMap<PartitionId, Failed>,
+    due: Vec<LogToClean>,
+    in_progress: BTreeSet<TopicPartition>,
+    failed: BTreeMap<PartitionId, RetryState>,
 }
 
-struct Failed {
-    pause: Duration,
-    until: Moment,
+struct RetryState {
+    backoff: Duration,
+    retry_at: Moment,
 }
 
-impl Queue {
-    pub(super) fn new(lanes: Vec<LaneHandle>) -> Queue {
-        Queue {
+impl CleanerQueue {
+    pub(super) fn new(lanes: Vec<LaneHandle>) -> CleanerQueue {
+        CleanerQueue {
             lanes,
             due: Vec::new(),
-            at_work: BTreeSet::new(),
+            in_progress: BTreeSet::new(),
             failed: BTreeMap::new(),
         }
     }
 
-    /// The log to clean now. [`Queue::ended`] follows.
-    pub(super) fn next(&mut self, node: &Node) -> Option<DueLog> {
+    /// The log to clean now. [`CleanerQueue::on_finished`] follows.
+    pub(super) fn next_log(&mut self, node: &Node) -> Option<LogToClean> {
         if self.due.is_empty() {
-            self.look(node);
+            self.refresh(node);
         }
         while let Some(due) = self.due.pop() {
-            if self.at_work.insert(due.hosted.name.clone()) {
+            if self.in_progress.insert(due.handle.name.clone()) {
                 return Some(due);
             }
         }
         None
     }
 
-    fn look(&mut self, node: &Node) {
-        let asked = self.lanes.iter().map(|lane| {
-            let (reply, dirts) = oneshot::channel();
-            lane.send(Event::Dirt(reply));
-            dirts
+    fn refresh(&mut self, node: &Node) {
+        let receivers = self.lanes.iter().map(|lane| {
+            let (reply, cleanable_ranges) = oneshot::channel();
+            lane.send(Event::CollectCleanable(reply));
+            cleanable_ranges
         });
-        let asked: Vec<_> = asked.collect();
-        let dirts = asked
+        let receivers: Vec<_> = receivers.collect();
+        let cleanable_ranges = receivers
             .into_iter()
-            .flat_map(|dirts| dirts.blocking_recv().unwrap_or_default());
-        let (now, mut wanting, mut dirtiest_ppm, mut overdue_ms) = (node.now(), BTreeSet::new(), 0, 0);
-        for (id, dirt) in dirts {
-            let Some(hosted) = node.partitions.get(id) else {
+            .flat_map(|cleanable_ranges| cleanable_ranges.blocking_recv().unwrap_or_default());
+        let (now, mut needs_cleaning, mut dirtiest_ppm, mut overdue_ms) = (node.now(), BTreeSet::new(), 0, 0);
+        for (id, cleanable) in cleanable_ranges {
+            let Some(handle) = node.partitions.get(id) else {
                 continue;
             };
-            if let Ok(dirt) = &dirt {
-                dirtiest_ppm = dirtiest_ppm.max(dirt.dirty_ratio_ppm());
-                overdue_ms = overdue_ms.max(dirt.overdue_ms);
-                if dirt.reason.is_none() {
+            if let Ok(cleanable) = &cleanable {
+                dirtiest_ppm = dirtiest_ppm.max(cleanable.dirty_ratio_ppm());
+                overdue_ms = overdue_ms.max(cleanable.overdue_ms);
+                if cleanable.reason.is_none() {
                     continue;
                 }
             }
-            wanting.insert(id);
-            match dirt {
-                _ if self.failed.get(&id).is_some_and(|failed| now < failed.until) => {}
-                Ok(dirt) => self.due.push(DueLog { hosted, dirt }),
-                Err(fault) => self.has_failed(node, &hosted, 0, &fault.into(), Duration::ZERO),
+            needs_cleaning.insert(id);
+            match cleanable {
+                _ if self.failed.get(&id).is_some_and(|failed| now < failed.retry_at) => {}
+                Ok(cleanable) => self.due.push(LogToClean { handle, cleanable }),
+                Err(fault) => self.mark_uncleanable(node, &handle, 0, &fault.into(), Duration::ZERO),
             }
         }
         self.due
-            .sort_by_key(|due| (due.dirt.reason, due.dirt.dirty_ratio_ppm()));
-        self.failed.retain(|id, _| wanting.contains(id));
-        node.uncleanable.lock().retain(|id, _| wanting.contains(id));
-        node.metrics.cleaner.looked(dirtiest_ppm, overdue_ms);
+            .sort_by_key(|due| (due.cleanable.reason, due.cleanable.dirty_ratio_ppm()));
+        self.failed.retain(|id, _| needs_cleaning.contains(id));
+        node.uncleanable
+            .lock()
+            .retain(|id, _| needs_cleaning.contains(id));
+        node.metrics.cleaner.record_scan(dirtiest_ppm, overdue_ms);
     }
 
     /// Returns whether that was the last one of those that were due.
-    pub(super) fn ended(&mut self, node: &Node, due: &DueLog, outcome: Outcome, backoff: Duration) -> bool {
-        let hosted = &due.hosted;
-        self.at_work.remove(&hosted.name);
+    pub(super) fn on_finished(
+        &mut self,
+        node: &Node,
+        due: &LogToClean,
+        outcome: CleaningOutcome,
+        backoff: Duration,
+    ) -> bool {
+        let handle = &due.handle;
+        self.in_progress.remove(&handle.name);
         match outcome {
-            Outcome::Nothing => {}
-            Outcome::Cleaned => {
-                self.failed.remove(&hosted.id);
-                if node.uncleanable.lock().remove(&hosted.id).is_some() {
-                    info!(partition = %hosted.name, "the log is not uncleanable any more");
+            CleaningOutcome::Skipped => {}
+            CleaningOutcome::Cleaned => {
+                self.failed.remove(&handle.id);
+                if node.uncleanable.lock().remove(&handle.id).is_some() {
+                    info!(partition = %handle.name, "the log is not uncleanable any more");
                 }
             }
-            Outcome::Failed(stop) => self.has_failed(node, hosted, due.dirt.dirty_bytes, &stop, backoff),
+            CleaningOutcome::Failed(stop) => {
+                self.mark_uncleanable(node, handle, due.cleanable.dirty_bytes, &stop, backoff)
+            }
         }
         self.due.is_empty()
     }
 
-    fn has_failed(
+    fn mark_uncleanable(
         &mut self,
         node: &Node,
-        hosted: &Hosted,
+        handle: &PartitionHandle,
         dirty_bytes: u64,
         stop: &CleaningError,
         backoff: Duration,
     ) {
         // Where the next topic of this name has taken it, the files went with the name, and the disk is well.
-        if !node.dirs.has_name(&hosted.name, hosted.id.topic) {
+        if !node.dirs.owns_name(&handle.name, handle.id.topic) {
             return;
         }
         if let CleaningError::Fault(fault) = stop
             && !matches!(fault, LogFault::Corrupt { .. })
         {
             node.dirs
-                .report(hosted.dir(), "a log cannot be cleaned", &hosted.name, fault);
+                .report_fault(handle.dir(), "a log cannot be cleaned", &handle.name, fault);
         }
-        let pause = self
+        let delay = self
             .failed
-            .get(&hosted.id)
-            .map_or(backoff, |failed| failed.pause * 2);
-        let pause = pause.clamp(TRIED_AGAIN.0, TRIED_AGAIN.1);
-        let until = node.now().after(pause);
-        self.failed.insert(hosted.id, Failed { pause, until });
-        let uncleanable = Uncleanable {
-            dir: hosted.dir(),
+            .get(&handle.id)
+            .map_or(backoff, |failed| failed.backoff * 2);
+        let delay = delay.clamp(RETRY_BACKOFF_RANGE.0, RETRY_BACKOFF_RANGE.1);
+        let until = node.now().after(delay);
+        self.failed.insert(
+            handle.id,
+            RetryState {
+                backoff: delay,
+                retry_at: until,
+            },
+        );
+        let uncleanable = UncleanableLog {
+            dir: handle.dir(),
             dirty_bytes,
-            why: format!("{stop}; {}", next_step(stop)).into(),
+            reason: format!("{stop}; {}", remediation_hint(stop)).into(),
         };
-        let why = Arc::clone(&uncleanable.why);
-        let before = node.uncleanable.lock().insert(hosted.id, uncleanable);
-        if before.is_none_or(|before| before.why != why) {
-            error!(partition = %hosted.name, %why, "a log is uncleanable: it is served, and grows until that is mended");
+        let reason = Arc::clone(&uncleanable.reason);
+        let before = node.uncleanable.lock().insert(handle.id, uncleanable);
+        if before.is_none_or(|before| before.reason != reason) {
+            error!(partition = %handle.name, why = %reason, "a log is uncleanable: it is served, and grows until that is mended");
         }
     }
 }
 
-fn next_step(stop: &CleaningError) -> &'static str {
+fn remediation_hint(stop: &CleaningError) -> &'static str {
     match stop {
         CleaningError::DiskFull | CleaningError::Fault(LogFault::DiskFull { .. }) => {
             "make room on that disk, up to segment.bytes"

@@ -16,32 +16,32 @@ use tracing::info;
 use crate::node::Node;
 use crate::storage::cleaning::CleaningStep;
 use crate::storage::event::Event;
-use crate::storage::hosted::Hosted;
+use crate::storage::hosted::PartitionHandle;
 
 /// A cleaning that takes longer says so often how far it is.
-const TOLD_EVERY: Duration = Duration::from_secs(30);
+const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A log that is to be cleaned.
-pub(super) struct DueLog {
-    pub hosted: Arc<Hosted>,
-    pub dirt: CleanableRange,
+pub(super) struct LogToClean {
+    pub handle: Arc<PartitionHandle>,
+    pub cleanable: CleanableRange,
 }
 
-pub(super) enum Outcome {
+pub(super) enum CleaningOutcome {
     Cleaned,
     /// It was not due any more, or was called off.
-    Nothing,
+    Skipped,
     Failed(CleaningError),
 }
 
 /// Cleans it; `pace` is told of the bytes that are read and written.
 pub(super) fn clean(
     node: &Node,
-    due: &DueLog,
+    due: &LogToClean,
     settings: &CleanerSettings,
-    pace: impl Fn(u64, &CancelToken) -> ControlFlow<()>,
-) -> Outcome {
-    let hosted = &due.hosted;
+    throttler: impl Fn(u64, &CancelToken) -> ControlFlow<()>,
+) -> CleaningOutcome {
+    let handle = &due.handle;
     let limits = CleanerLimits {
         offset_map: OffsetMapSize {
             size_bytes: settings.dedupe_buffer_bytes,
@@ -49,47 +49,47 @@ pub(super) fn clean(
         },
         buffer_bytes: settings.buffer_bytes,
     };
-    let mut cleaning = match ask(hosted, |reply| CleaningStep::Begin(limits, reply)) {
+    let mut cleaning = match call_lane(handle, |reply| CleaningStep::Begin(limits, reply)) {
         Ok(Ok(Some(cleaning))) => cleaning,
-        Ok(Err(fault)) => return Outcome::Failed(fault.into()),
-        Ok(Ok(None)) | Err(_) => return Outcome::Nothing,
+        Ok(Err(fault)) => return CleaningOutcome::Failed(fault.into()),
+        Ok(Ok(None)) | Err(_) => return CleaningOutcome::Skipped,
     };
-    let (begun, wanted) = (node.clock.now(), cleaning.cancel_token().clone());
-    let (mut told, mut moved_bytes) = (begun, 0);
-    let worked = work(hosted, &mut cleaning, &mut |size_bytes| {
+    let (started, cancel_token) = (node.clock.now(), cleaning.cancel_token().clone());
+    let (mut last_logged, mut moved_bytes) = (started, 0);
+    let result = run_cleaning(handle, &mut cleaning, &mut |size_bytes| {
         node.metrics.cleaner.io.inc_by(size_bytes);
         moved_bytes += size_bytes;
         let now = node.clock.now();
-        if TOLD_EVERY <= now.since(told) {
-            told = now;
-            info!(partition = %hosted.name, moved_bytes, dirty_bytes = due.dirt.dirty_bytes,
-                clean_bytes = due.dirt.clean_bytes, "a log is being cleaned");
+        if PROGRESS_LOG_INTERVAL <= now.since(last_logged) {
+            last_logged = now;
+            info!(partition = %handle.name, moved_bytes, dirty_bytes = due.cleanable.dirty_bytes,
+                clean_bytes = due.cleanable.clean_bytes, "a log is being cleaned");
         }
-        pace(size_bytes, &wanted)
+        throttler(size_bytes, &cancel_token)
     });
-    match worked {
+    match result {
         Ok(cleaned) => {
-            hosted
+            handle
                 .lane
-                .send(Event::Clean(hosted.id, CleaningStep::End(wanted, cleaned)));
-            let took = node.clock.now().since(begun);
-            node.metrics.cleaner.cleaned(&cleaned, took);
-            node.dirs.checkpoints_are_due();
-            info!(partition = %hosted.name, upto = cleaned.end_offset.0, keys = cleaned.keys, before_bytes = cleaned.before_bytes,
-                after_bytes = cleaned.after_bytes, written_bytes = cleaned.written_bytes, took_ms = took.as_millis(),
+                .send(Event::Clean(handle.id, CleaningStep::End(cancel_token, cleaned)));
+            let elapsed = node.clock.now().since(started);
+            node.metrics.cleaner.record_cleaning(&cleaned, elapsed);
+            node.dirs.request_checkpoint();
+            info!(partition = %handle.name, upto = cleaned.end_offset.0, keys = cleaned.keys, before_bytes = cleaned.before_bytes,
+                after_bytes = cleaned.after_bytes, written_bytes = cleaned.written_bytes, took_ms = elapsed.as_millis(),
                 "log cleaned");
-            Outcome::Cleaned
+            CleaningOutcome::Cleaned
         }
-        Err(stop) if wanted.is_cancelled() || matches!(stop, CleaningError::Cancelled) => {
-            info!(partition = %hosted.name, "the cleaning of a log is called off");
-            Outcome::Nothing
+        Err(stop) if cancel_token.is_cancelled() || matches!(stop, CleaningError::Cancelled) => {
+            info!(partition = %handle.name, "the cleaning of a log is called off");
+            CleaningOutcome::Skipped
         }
-        Err(stop) => Outcome::Failed(stop),
+        Err(stop) => CleaningOutcome::Failed(stop),
     }
 }
 
-fn work(
-    hosted: &Hosted,
+fn run_cleaning(
+    handle: &PartitionHandle,
     cleaning: &mut CleaningPass,
     pacer: partition_log::ThrottleFn<'_>,
 ) -> Result<CleanerStats, CleaningError> {
@@ -98,26 +98,27 @@ fn work(
         loop {
             let progress = cleaning.advance(pacer);
             // Before the next replacement, whose old files may get the same names.
-            removing.take().map_or(Ok(()), joined)?;
+            removing.take().map_or(Ok(()), join_removal)?;
             match progress? {
                 CleaningProgress::Done(cleaned) => return Ok(cleaned),
                 CleaningProgress::Replace(replacement) => {
-                    let (old, replaced) = ask(hosted, |reply| CleaningStep::Replace(replacement, reply))?;
-                    removing = Some(remove_meanwhile(scope, replaced?, old)?);
+                    let (old, replaced) =
+                        call_lane(handle, |reply| CleaningStep::Replace(replacement, reply))?;
+                    removing = Some(spawn_removal(scope, replaced?, old)?);
                 }
             }
         }
     })
 }
 
-type Removing<'a> = ScopedJoinHandle<'a, Result<(), LogFault>>;
+type RemovalHandle<'a> = ScopedJoinHandle<'a, Result<(), LogFault>>;
 
 /// Giving back the room of large files takes about as long as sieving the next ones.
-fn remove_meanwhile<'a>(
+fn spawn_removal<'a>(
     scope: &'a Scope<'a, '_>,
     replaced: ReplacedFiles,
     old: SegmentReplacement,
-) -> Result<Removing<'a>, CleaningError> {
+) -> Result<RemovalHandle<'a>, CleaningError> {
     let thread = std::thread::Builder::new().name("cleaner-remove".to_owned());
     let removing = thread.spawn_scoped(scope, move || {
         drop(old);
@@ -127,17 +128,17 @@ fn remove_meanwhile<'a>(
     removing.map_err(|_| CleaningError::Cancelled)
 }
 
-fn joined(removing: Removing<'_>) -> Result<(), LogFault> {
+fn join_removal(removing: RemovalHandle<'_>) -> Result<(), LogFault> {
     removing
         .join()
         .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-fn ask<T>(
-    hosted: &Hosted,
+fn call_lane<T>(
+    handle: &PartitionHandle,
     step: impl FnOnce(oneshot::Sender<T>) -> CleaningStep,
 ) -> Result<T, CleaningError> {
-    let (reply, answer) = oneshot::channel();
-    hosted.lane.send(Event::Clean(hosted.id, step(reply)));
-    answer.blocking_recv().map_err(|_| CleaningError::Cancelled)
+    let (reply, receiver) = oneshot::channel();
+    handle.lane.send(Event::Clean(handle.id, step(reply)));
+    receiver.blocking_recv().map_err(|_| CleaningError::Cancelled)
 }

@@ -14,130 +14,134 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tracing::debug;
 
-use super::connection::{Ended, Wire};
-use super::entrance::{Entrance, Visitor};
+use super::connection::{CloseReason, Transport};
+use super::entrance::{AcceptedConnection, ClientListener};
 use super::{connection, crowd};
-use crate::handlers::call::Client;
+use crate::handlers::call::ConnectionContext;
 use crate::net::socket::Socket;
 use crate::node::Node;
 
 /// Where somebody has come in.
 #[derive(Clone)]
-struct Hall {
-    entrance: Arc<Entrance>,
+struct ListenerContext {
+    listener: Arc<ClientListener>,
     node: Arc<Node>,
     stopping: watch::Receiver<bool>,
 }
 
 /// Accepts connections until the node stops.
 pub async fn accept(
-    entrance: Entrance,
+    client_listener: ClientListener,
     listener: Listener,
     node: Arc<Node>,
     mut stopping: watch::Receiver<bool>,
 ) {
-    let mut door = Acceptor::new(&entrance.name, listener);
-    let hall = Hall {
-        entrance: Arc::new(entrance),
+    let mut acceptor = Acceptor::new(&client_listener.name, listener);
+    let ctx = ListenerContext {
+        listener: Arc::new(client_listener),
         node,
         stopping: stopping.clone(),
     };
     loop {
-        let (stream, peer, room) = tokio::select! {
-            accepted = door.accept() => accepted,
+        let (stream, peer, headroom) = tokio::select! {
+            accepted = acceptor.accept() => accepted,
             _ = stopping.wait_for(|stopping| *stopping) => return,
         };
         let host = peer.ip();
-        let pause = hall.node.accepted(&hall.entrance.name);
-        if !pause.is_zero() {
+        let throttle = ctx.node.record_connection(&ctx.listener.name);
+        if !throttle.is_zero() {
             tokio::select! {
-                () = tokio::time::sleep(pause) => {}
+                () = tokio::time::sleep(throttle) => {}
                 _ = stopping.wait_for(|stopping| *stopping) => return,
             }
         }
-        if room == FdHeadroom::Available
-            && let Err(wait) = hall.node.admits(&hall.entrance.name, host)
+        if headroom == FdHeadroom::Available
+            && let Err(wait) = ctx.node.check_ip_connection_rate(&ctx.listener.name, host)
         {
-            hall.keep_waiting(stream, host, wait);
+            ctx.throttle_connection(stream, host, wait);
             continue;
         }
-        match room {
-            FdHeadroom::Available if hall.entrance.is_open() => {
-                hall.begin(Visitor::known(Socket::Plain(stream), Peer::anonymous()), host)
-            }
-            FdHeadroom::Available => drop(tokio::spawn(hall.clone().let_in(stream, host))),
+        match headroom {
+            FdHeadroom::Available if ctx.listener.is_plaintext() => ctx.spawn_connection(
+                AcceptedConnection::without_sasl(Socket::Plain(stream), Peer::anonymous()),
+                host,
+            ),
+            FdHeadroom::Available => drop(tokio::spawn(ctx.clone().handshake_and_serve(stream, host))),
             FdHeadroom::Reserved => {
-                door.warn_out_of_fds();
-                tokio::spawn(hall.clone().let_in_nodes(stream, host));
+                acceptor.warn_out_of_fds();
+                tokio::spawn(ctx.clone().serve_if_internal(stream, host));
             }
-            FdHeadroom::Exhausted => door.warn_out_of_fds(),
+            FdHeadroom::Exhausted => acceptor.warn_out_of_fds(),
         }
     }
 }
 
-impl Hall {
+impl ListenerContext {
     /// Has somebody show who he is, and serves him then. Those who do not say a word take nobody's place among the clients.
-    async fn let_in(self, stream: TcpStream, host: IpAddr) {
+    async fn handshake_and_serve(self, stream: TcpStream, host: IpAddr) {
         let limits = self.node.connection_limits(host);
-        if !self.node.connections.has_place(host, limits) {
-            return self.is_full(host);
+        if !self.node.connections.has_capacity(host, limits) {
+            return self.log_limit_reached(host);
         }
-        if let Some(visitor) = self.entrance.greet(&self.node, stream, host).await {
-            self.begin(visitor, host);
+        if let Some(accepted) = self.listener.handshake(&self.node, stream, host).await {
+            self.spawn_connection(accepted, host);
         }
     }
 
     /// Lets in those alone without whom the cluster cannot do. Gives back whoever else said something.
-    async fn let_in_nodes(self, stream: TcpStream, host: IpAddr) -> Option<Visitor> {
-        let mut visitor = self.entrance.greet_soon(&self.node, stream, host).await?;
-        if !crowd::is_of_the_cluster(&mut visitor.socket).await {
-            return Some(visitor);
+    async fn serve_if_internal(self, stream: TcpStream, host: IpAddr) -> Option<AcceptedConnection> {
+        let mut accepted = self
+            .listener
+            .handshake_with_timeout(&self.node, stream, host)
+            .await?;
+        if !crowd::is_internal_client(&mut accepted.socket).await {
+            return Some(accepted);
         }
-        self.begin(visitor, host);
+        self.spawn_connection(accepted, host);
         None
     }
 
     /// Closes a connection of an address that has made too many, and not at once: whoever tries again as soon as he can would
     /// do so even more often.
-    fn keep_waiting(&self, stream: TcpStream, host: IpAddr, wait: Duration) {
-        let why = "its address makes more connections than its connection_creation_rate allows";
-        let (entrance, hall) = (&self.entrance, self.clone());
-        entrance.refuses(host, "rate", &why);
-        let Ok(place) = Arc::clone(&entrance.waiting).try_acquire_owned() else {
+    fn throttle_connection(&self, stream: TcpStream, host: IpAddr, wait: Duration) {
+        let reason = "its address makes more connections than its connection_creation_rate allows";
+        let (client_listener, ctx) = (&self.listener, self.clone());
+        client_listener.record_rejection(host, "rate", &reason);
+        let Ok(permit) = Arc::clone(&client_listener.throttled_permits).try_acquire_owned() else {
             return;
         };
         tokio::spawn(async move {
-            let over = tokio::time::sleep(wait);
-            let closed = hall.let_in_nodes(stream, host).await;
+            let delay = tokio::time::sleep(wait);
+            let closed = ctx.serve_if_internal(stream, host).await;
             if closed.is_some() {
-                over.await;
+                delay.await;
             }
-            drop((closed, place));
+            drop((closed, permit));
         });
     }
 
-    fn begin(&self, visitor: Visitor, host: IpAddr) {
+    fn spawn_connection(&self, accepted: AcceptedConnection, host: IpAddr) {
         let node = Arc::clone(&self.node);
-        let Some(admitted) = node.connections.admit(host, node.connection_limits(host)) else {
-            return self.is_full(host);
+        let Some(admitted) = node.connections.try_acquire(host, node.connection_limits(host)) else {
+            return self.log_limit_reached(host);
         };
         node.metrics.connections.inc();
-        let client = Client {
-            listener: Arc::clone(&self.entrance.name),
+        let client = ConnectionContext {
+            listener: Arc::clone(&self.listener.name),
             host,
-            session: Arc::new(visitor.session),
-            remembered: Arc::default(),
-            put_off: Arc::default(),
+            session: Arc::new(accepted.session),
+            authorization_cache: Arc::default(),
+            pipelined_errors: Arc::default(),
         };
-        let wire = Wire {
-            socket: visitor.socket,
-            inbox: visitor.inbox,
-            desk: self.entrance.desk.clone(),
+        let transport = Transport {
+            socket: accepted.socket,
+            frame_reader: accepted.frame_reader,
+            authenticator: self.listener.authenticator.clone(),
         };
-        let (stopping, entrance) = (self.stopping.clone(), Arc::clone(&self.entrance));
+        let (stopping, client_listener) = (self.stopping.clone(), Arc::clone(&self.listener));
         tokio::spawn(async move {
-            match connection::serve(wire, node, client, stopping).await {
-                Ok(Ended::SpeaksTls) => entrance.heard_tls(host),
+            match connection::serve(transport, node, client, stopping).await {
+                Ok(CloseReason::UnexpectedTls) => client_listener.record_unexpected_tls(host),
                 Ok(ended) => debug!(%host, ?ended, "connection ended"),
                 Err(error) => debug!(%host, %error, "connection broke"),
             }
@@ -145,7 +149,7 @@ impl Hall {
         });
     }
 
-    fn is_full(&self, host: IpAddr) {
-        debug!(%host, listener = %self.entrance.name, "too many connections; one is closed at once");
+    fn log_limit_reached(&self, host: IpAddr) {
+        debug!(%host, listener = %self.listener.name, "too many connections; one is closed at once");
     }
 }

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use metadata::access::{ScramCredential, ScramMechanism};
 use sasl::{CredentialProvider, FetchFn, SaslError, SaslServer};
 
-use super::desk::Desk;
+use super::desk::SaslAuthenticator;
 use crate::node::Node;
 
-struct OfTheCluster(Arc<Node>);
+struct MetadataCredentials(Arc<Node>);
 
-impl CredentialProvider for OfTheCluster {
+impl CredentialProvider for MetadataCredentials {
     fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         let published = self.0.published.load();
         published.image.security.scram.get(user, mechanism).cloned()
@@ -23,14 +23,21 @@ impl CredentialProvider for OfTheCluster {
 ///
 /// # Errors
 /// What is wrong with the settings of one.
-pub fn desks(node: &Arc<Node>, fetch: &FetchFn) -> Result<Vec<Option<Arc<Desk>>>, SaslError> {
+pub fn build_authenticators(
+    node: &Arc<Node>,
+    fetch: &FetchFn,
+) -> Result<Vec<Option<Arc<SaslAuthenticator>>>, SaslError> {
     let listeners = node.settings.listeners.iter().map(|listener| {
         let Some(settings) = &listener.sasl else {
             return Ok(None);
         };
-        let credentials = Arc::new(OfTheCluster(Arc::clone(node)));
+        let credentials = Arc::new(MetadataCredentials(Arc::clone(node)));
         let server = SaslServer::open(settings, credentials, fetch)?;
-        Ok(Some(Desk::new(&listener.bind.name, server, &node.metrics)))
+        Ok(Some(SaslAuthenticator::new(
+            &listener.bind.name,
+            server,
+            &node.metrics,
+        )))
     });
     listeners.collect()
 }

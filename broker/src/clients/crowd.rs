@@ -12,25 +12,25 @@ use crate::net::socket::Socket;
 use crate::replication::link;
 
 /// What the operator's command calls itself.
-const COMMAND: &str = "millrace";
+const CLI_CLIENT_ID: &str = "millrace";
 /// Both say at once who they are.
-const SILENCE_MAX: Duration = Duration::from_secs(1);
+const PEEK_TIMEOUT: Duration = Duration::from_secs(1);
 /// The length before a request.
 const PREFIX_BYTES: usize = 4;
 /// Enough for the header of what they ask first.
 const HEADER_BYTES_MAX: usize = 128;
 
 /// Whether the peer is one of them, as its first request says.
-pub async fn is_of_the_cluster(socket: &mut Socket) -> bool {
+pub async fn is_internal_client(socket: &mut Socket) -> bool {
     let mut first = [0; HEADER_BYTES_MAX];
-    let looked = tokio::time::timeout(SILENCE_MAX, socket.peek(&mut first)).await;
-    matches!(looked, Ok(Ok(count)) if names_one(&first[..count]))
+    let peeked = tokio::time::timeout(PEEK_TIMEOUT, socket.peek(&mut first)).await;
+    matches!(peeked, Ok(Ok(count)) if has_internal_client_id(&first[..count]))
 }
 
-fn names_one(request: &[u8]) -> bool {
+fn has_internal_client_id(request: &[u8]) -> bool {
     let header = request.get(PREFIX_BYTES..).unwrap_or_default();
     let header = RequestHeader::decode(&mut Reader::new(Bytes::copy_from_slice(header)));
-    header.is_ok_and(|header| matches!(header.client_id.as_deref(), Some(COMMAND | link::CLIENT_ID)))
+    header.is_ok_and(|header| matches!(header.client_id.as_deref(), Some(CLI_CLIENT_ID | link::CLIENT_ID)))
 }
 
 #[cfg(test)]
@@ -55,12 +55,12 @@ mod tests {
             Some("millrace-replica"),
             &FetchRequest::default(),
         );
-        assert!(names_one(&hello(Some("millrace"))));
-        assert!(names_one(&fetch.unwrap().into_bytes()));
+        assert!(has_internal_client_id(&hello(Some("millrace"))));
+        assert!(has_internal_client_id(&fetch.unwrap().into_bytes()));
         for other in [None, Some(""), Some("millrace-bench"), Some("orders")] {
-            assert!(!names_one(&hello(other)), "{other:?}");
+            assert!(!has_internal_client_id(&hello(other)), "{other:?}");
         }
-        assert!(!names_one(b"GET / HTTP/1.1\r\n\r\n"));
-        assert!(!names_one(b"\0\0"));
+        assert!(!has_internal_client_id(b"GET / HTTP/1.1\r\n\r\n"));
+        assert!(!has_internal_client_id(b"\0\0"));
     }
 }

@@ -13,59 +13,64 @@ use net::PendingHandshakes;
 use sasl::SaslServer;
 use tokio::sync::Semaphore;
 
-use super::farewell::{Farewell, Why};
-use super::login::{Guest, Request, Talk, nobody};
-use crate::handlers::session::Session;
-use crate::metrics::{BrokerMetrics, Logins, Results};
-use crate::net::inbox::Inbox;
+use super::farewell::{AuthFailure, AuthFailureReason};
+use super::login::{Request, SaslExchange, UnauthenticatedPeer, anonymous_client};
+use crate::handlers::session::ClientSession;
+use crate::metrics::{AuthCounters, AuthenticationMetrics, BrokerMetrics};
+use crate::net::inbox::FrameReader;
 use crate::net::outbox;
 use crate::net::response::Response;
 use crate::net::socket::Socket;
 use crate::node::Node;
 
 /// How long a login on an open connection may take; it asks nobody else.
-const AGAIN_WITHIN: Duration = Duration::from_secs(10);
+const REAUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long somebody may take to hear why he is turned away.
-const LAST_WORD: Duration = Duration::from_secs(1);
+const FAILURE_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// So many may wait for it at a time; others are not told.
-const LATE_MAX: usize = 1024;
+const DELAYED_FAILURES_MAX: usize = 1024;
 
 /// Where clients log in.
-pub struct Desk {
+#[doc(alias = "SaslServerAuthenticator")]
+pub struct SaslAuthenticator {
     listener: Arc<str>,
     server: Arc<SaslServer>,
-    logins: Logins,
+    auth_metrics: AuthenticationMetrics,
     /// How many more may wait for their refusal.
-    late: Semaphore,
+    delayed_failures: Semaphore,
     metrics: Arc<BrokerMetrics>,
 }
 
-impl fmt::Debug for Desk {
+impl fmt::Debug for SaslAuthenticator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Desk")
+        f.debug_struct("SaslAuthenticator")
             .field("listener", &self.listener)
             .finish_non_exhaustive()
     }
 }
 
 /// Who has come in.
-pub struct Arrival {
+pub struct AuthenticatedConnection {
     /// Who he is.
-    pub session: Session,
+    pub session: ClientSession,
     /// The connection.
     pub socket: Socket,
     /// What came over it already.
-    pub inbox: Inbox,
+    pub frame_reader: FrameReader,
 }
 
-impl Desk {
+impl SaslAuthenticator {
     /// That of a listener; each has one.
-    pub fn new(listener: &str, server: Arc<SaslServer>, metrics: &Arc<BrokerMetrics>) -> Arc<Desk> {
-        Arc::new(Desk {
+    pub fn new(
+        listener: &str,
+        server: Arc<SaslServer>,
+        metrics: &Arc<BrokerMetrics>,
+    ) -> Arc<SaslAuthenticator> {
+        Arc::new(SaslAuthenticator {
             listener: listener.into(),
             server,
-            logins: Logins::new(&metrics.metrics, listener),
-            late: Semaphore::new(LATE_MAX),
+            auth_metrics: AuthenticationMetrics::new(&metrics.metrics, listener),
+            delayed_failures: Semaphore::new(DELAYED_FAILURES_MAX),
             metrics: Arc::clone(metrics),
         })
     }
@@ -74,47 +79,49 @@ impl Desk {
     ///
     /// # Errors
     /// Why he could not be heard: it is not his fault alone.
-    pub async fn receive(
+    pub async fn authenticate(
         &self,
-        lobby: &PendingHandshakes,
+        pending_handshakes: &PendingHandshakes,
         node: &Arc<Node>,
         mut socket: Socket,
         host: IpAddr,
-    ) -> io::Result<Option<Arrival>> {
+    ) -> io::Result<Option<AuthenticatedConnection>> {
         let frame_bytes_max = self.server.settings().receive_bytes_max as usize;
-        let frame_bytes_max = frame_bytes_max.min(node.room.request_bytes_max);
-        let mut inbox = Inbox::of_requests(frame_bytes_max, Arc::clone(&node.room));
-        let client = nobody(&self.listener, host);
-        let mut guest = Guest {
+        let frame_bytes_max = frame_bytes_max.min(node.memory_pool.request_bytes_max);
+        let mut frame_reader = FrameReader::with_pool(frame_bytes_max, Arc::clone(&node.memory_pool));
+        let client = anonymous_client(&self.listener, host);
+        let mut peer = UnauthenticatedPeer {
             socket: &mut socket,
-            inbox: &mut inbox,
+            frame_reader: &mut frame_reader,
             node,
             client: &client,
         };
-        let talk = Talk::new(&self.server, &client, node.now());
-        let ended = lobby.run(talk.run(&mut guest, None)).await;
-        match ended.and_then(|ended| ended) {
+        let exchange = SaslExchange::new(&self.server, &client, node.now());
+        let result = pending_handshakes.run(exchange.run(&mut peer, None)).await;
+        match result.and_then(|result| result) {
             Ok(Ok(session)) => {
-                self.logins.first.successful.inc();
-                Ok(Some(Arrival {
+                self.auth_metrics.authentication.successful.inc();
+                Ok(Some(AuthenticatedConnection {
                     session,
                     socket,
-                    inbox,
+                    frame_reader,
                 }))
             }
-            Ok(Err(farewell)) => {
-                drop(inbox);
-                self.note(host, &self.logins.first, &farewell.why);
-                match (farewell.why, socket) {
-                    (Why::SpeaksTls, Socket::Plain(stream)) => net::reject_tls(stream).await,
-                    (_, mut socket) => self.part(&mut socket, farewell.answer).await,
+            Ok(Err(failure)) => {
+                drop(frame_reader);
+                self.record_failure(host, &self.auth_metrics.authentication, &failure.reason);
+                match (failure.reason, socket) {
+                    (AuthFailureReason::UnexpectedTls, Socket::Plain(stream)) => {
+                        net::reject_tls(stream).await
+                    }
+                    (_, mut socket) => self.send_delayed_failure(&mut socket, failure.response).await,
                 }
                 Ok(None)
             }
             Err(error) => {
                 if error.kind() == io::ErrorKind::TimedOut {
-                    let why = Why::Refused("login", format!("{error}"));
-                    self.note(host, &self.logins.first, &why);
+                    let reason = AuthFailureReason::Rejected("login", format!("{error}"));
+                    self.record_failure(host, &self.auth_metrics.authentication, &reason);
                 }
                 Err(error)
             }
@@ -126,58 +133,58 @@ impl Desk {
     ///
     /// # Errors
     /// The socket's; `TimedOut`.
-    pub async fn receive_again(
+    pub async fn reauthenticate(
         &self,
-        guest: &mut Guest<'_>,
+        peer: &mut UnauthenticatedPeer<'_>,
         request: Request,
-    ) -> io::Result<Option<Session>> {
-        let talk = Talk::new(&self.server, guest.client, guest.node.now());
-        let ended = tokio::time::timeout(AGAIN_WITHIN, talk.run(guest, Some(request))).await;
-        match ended.map_err(|_| io::ErrorKind::TimedOut)?? {
+    ) -> io::Result<Option<ClientSession>> {
+        let exchange = SaslExchange::new(&self.server, peer.client, peer.node.now());
+        let result = tokio::time::timeout(REAUTHENTICATION_TIMEOUT, exchange.run(peer, Some(request))).await;
+        match result.map_err(|_| io::ErrorKind::TimedOut)?? {
             Ok(session) => {
-                self.logins.again.successful.inc();
+                self.auth_metrics.reauthentication.successful.inc();
                 Ok(Some(session))
             }
-            Err(Farewell { answer, why }) => {
-                self.note(guest.client.host, &self.logins.again, &why);
-                self.part(guest.socket, answer).await;
+            Err(AuthFailure { response, reason }) => {
+                self.record_failure(peer.client.host, &self.auth_metrics.reauthentication, &reason);
+                self.send_delayed_failure(peer.socket, response).await;
                 Ok(None)
             }
         }
     }
 
     /// Somebody asked for something after his time.
-    pub fn expired(&self) {
-        self.logins.expired.inc();
+    pub fn record_expired(&self) {
+        self.auth_metrics.expired.inc();
     }
 
-    fn note(&self, host: IpAddr, results: &Results, why: &Why) {
-        let (reason, why) = match why {
-            Why::Gone => return,
-            Why::SpeaksTls => {
-                let why = "it speaks TLS, and this listener does not; its security.protocol should be SASL_PLAINTEXT";
-                ("tls", why)
+    fn record_failure(&self, host: IpAddr, counters: &AuthCounters, detail: &AuthFailureReason) {
+        let (reason, detail) = match detail {
+            AuthFailureReason::Disconnected => return,
+            AuthFailureReason::UnexpectedTls => {
+                let detail = "it speaks TLS, and this listener does not; its security.protocol should be SASL_PLAINTEXT";
+                ("tls", detail)
             }
-            Why::Refused(reason, why) => {
-                results.failed.inc();
-                (*reason, why.as_str())
+            AuthFailureReason::Rejected(reason, detail) => {
+                counters.failed.inc();
+                (*reason, detail.as_str())
             }
         };
         self.metrics
-            .turned_away
-            .record(&self.listener, host, reason, &why);
+            .rejected_connections
+            .record(&self.listener, host, reason, &detail);
     }
 
     /// Tells somebody late that he does not get in (S-3): passwords are not to be tried quickly. It takes a timer meanwhile, and no
     /// thread.
-    async fn part(&self, socket: &mut Socket, answer: Option<Response>) {
-        let Ok(_place) = self.late.try_acquire() else {
+    async fn send_delayed_failure(&self, socket: &mut Socket, response: Option<Response>) {
+        let Ok(_permit) = self.delayed_failures.try_acquire() else {
             return;
         };
         tokio::time::sleep(self.server.settings().failure_delay).await;
-        if let Some(answer) = answer {
+        if let Some(response) = response {
             // He may have gone.
-            let _ = outbox::send(socket, &answer, Some(LAST_WORD), None).await;
+            let _ = outbox::send(socket, &response, Some(FAILURE_RESPONSE_TIMEOUT), None).await;
         }
     }
 }

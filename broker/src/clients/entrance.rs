@@ -15,94 +15,102 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tracing::debug;
 
-use super::desk::Desk;
+use super::desk::SaslAuthenticator;
 use super::stranger;
-use crate::handlers::session::Session;
+use crate::handlers::session::ClientSession;
 use crate::metrics::BrokerMetrics;
-use crate::net::inbox::Inbox;
+use crate::net::inbox::FrameReader;
 use crate::net::socket::Socket;
 use crate::node::Node;
 
 /// Where descriptors run short, nobody may take long.
-const SOON: Duration = Duration::from_secs(3);
+const SHORT_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Nobody is told what he does wrong while so many others are.
-const STRANGERS_MAX: usize = 64;
+const PLAINTEXT_REPLIES_MAX: usize = 64;
 /// Each keeps a descriptor for up to a window of the quotas, and may cost a handshake before it is known whether it is a node. Who
 /// comes beyond them is closed at once.
-const WAITING_MAX: usize = 256;
+const THROTTLED_CONNECTIONS_MAX: usize = 256;
 
 /// Somebody who may come in.
-pub struct Visitor {
+pub struct AcceptedConnection {
     /// Who he is.
-    pub session: Session,
+    pub session: ClientSession,
     /// His connection.
     pub socket: Socket,
     /// What came over it already, where he had to log in.
-    pub inbox: Option<Inbox>,
+    pub frame_reader: Option<FrameReader>,
 }
 
-impl Visitor {
+impl AcceptedConnection {
     /// Somebody who need not log in.
-    pub fn known(socket: Socket, peer: Peer) -> Visitor {
-        Visitor {
-            session: Session::of(peer),
+    pub fn without_sasl(socket: Socket, peer: Peer) -> AcceptedConnection {
+        AcceptedConnection {
+            session: ClientSession::new(peer),
             socket,
-            inbox: None,
+            frame_reader: None,
         }
     }
 }
 
 /// A listener.
-pub struct Entrance {
+pub struct ClientListener {
     /// Its name.
     pub name: Arc<str>,
     tls: Option<Arc<Tls>>,
     /// Where clients log in, if they have to.
-    pub desk: Option<Arc<Desk>>,
-    lobby: PendingHandshakes,
+    pub authenticator: Option<Arc<SaslAuthenticator>>,
+    pending_handshakes: PendingHandshakes,
     /// How many more of those who speak plain text are answered at a time.
-    strangers: Semaphore,
+    plaintext_permits: Semaphore,
     /// How many more are kept waiting for having come too often.
-    pub waiting: Arc<Semaphore>,
+    pub throttled_permits: Arc<Semaphore>,
     metrics: Arc<BrokerMetrics>,
 }
 
-impl Entrance {
+impl ClientListener {
     /// One that is protected like this, or not at all.
     pub fn new(
         name: &str,
         tls: Option<Arc<Tls>>,
-        desk: Option<Arc<Desk>>,
+        authenticator: Option<Arc<SaslAuthenticator>>,
         metrics: Arc<BrokerMetrics>,
-    ) -> Entrance {
-        Entrance {
+    ) -> ClientListener {
+        ClientListener {
             name: name.into(),
             tls,
-            desk,
-            lobby: PendingHandshakes::default(),
-            strangers: Semaphore::new(STRANGERS_MAX),
-            waiting: Arc::new(Semaphore::new(WAITING_MAX)),
+            authenticator,
+            pending_handshakes: PendingHandshakes::default(),
+            plaintext_permits: Semaphore::new(PLAINTEXT_REPLIES_MAX),
+            throttled_permits: Arc::new(Semaphore::new(THROTTLED_CONNECTIONS_MAX)),
             metrics,
         }
     }
 
     /// Whether everybody comes in as he is.
-    pub fn is_open(&self) -> bool {
-        self.tls.is_none() && self.desk.is_none()
+    pub fn is_plaintext(&self) -> bool {
+        self.tls.is_none() && self.authenticator.is_none()
     }
 
     /// Has somebody show who he is. Nothing where he does not; he is told why, if that is possible.
-    pub async fn greet(&self, node: &Arc<Node>, stream: TcpStream, host: IpAddr) -> Option<Visitor> {
-        let (socket, peer) = self.protect(stream, host).await?;
-        let Some(desk) = &self.desk else {
-            return Some(Visitor::known(socket, peer));
+    pub async fn handshake(
+        &self,
+        node: &Arc<Node>,
+        stream: TcpStream,
+        host: IpAddr,
+    ) -> Option<AcceptedConnection> {
+        let (socket, peer) = self.accept_tls(stream, host).await?;
+        let Some(authenticator) = &self.authenticator else {
+            return Some(AcceptedConnection::without_sasl(socket, peer));
         };
         // Whoever logs in is who he says then, whatever certificate he has (S-9).
-        match desk.receive(&self.lobby, node, socket, host).await {
-            Ok(arrival) => arrival.map(|arrival| Visitor {
-                session: arrival.session,
-                socket: arrival.socket,
-                inbox: Some(arrival.inbox),
+        match authenticator
+            .authenticate(&self.pending_handshakes, node, socket, host)
+            .await
+        {
+            Ok(authenticated) => authenticated.map(|authenticated| AcceptedConnection {
+                session: authenticated.session,
+                socket: authenticated.socket,
+                frame_reader: Some(authenticated.frame_reader),
             }),
             Err(error) => {
                 debug!(%host, %error, "a login broke");
@@ -111,11 +119,11 @@ impl Entrance {
         }
     }
 
-    async fn protect(&self, stream: TcpStream, host: IpAddr) -> Option<(Socket, Peer)> {
+    async fn accept_tls(&self, stream: TcpStream, host: IpAddr) -> Option<(Socket, Peer)> {
         let Some(tls) = &self.tls else {
             return Some((Socket::Plain(stream), Peer::anonymous()));
         };
-        match self.lobby.accept_tls(stream, tls).await {
+        match self.pending_handshakes.accept_tls(stream, tls).await {
             Ok((stream, peer)) => return Some((stream.into(), peer)),
             // Probes of load balancers come and go without a word.
             Err(TlsAcceptError::Failed(error))
@@ -124,16 +132,20 @@ impl Entrance {
                     ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset
                 ) => {}
             Err(TlsAcceptError::Failed(error)) => {
-                self.refuses(host, "handshake", &tls::describe_error(&error))
+                self.record_rejection(host, "handshake", &tls::describe_error(&error))
             }
             Err(TlsAcceptError::PlainText(stream)) => {
-                let protocol = if self.desk.is_some() { "SASL_SSL" } else { "SSL" };
-                let why = format!(
+                let protocol = if self.authenticator.is_some() {
+                    "SASL_SSL"
+                } else {
+                    "SSL"
+                };
+                let reason = format!(
                     "it speaks plain text, and this listener TLS; its security.protocol should be {protocol}"
                 );
-                self.refuses(host, "plain_text", &why);
-                if let Ok(_place) = self.strangers.try_acquire() {
-                    stranger::speaks_plain_text(stream).await;
+                self.record_rejection(host, "plain_text", &reason);
+                if let Ok(_permit) = self.plaintext_permits.try_acquire() {
+                    stranger::reject_plaintext(stream).await;
                 }
             }
         }
@@ -141,19 +153,26 @@ impl Entrance {
     }
 
     /// The same, in little time.
-    pub async fn greet_soon(&self, node: &Arc<Node>, stream: TcpStream, host: IpAddr) -> Option<Visitor> {
-        let greeted = tokio::time::timeout(SOON, self.greet(node, stream, host)).await;
-        greeted.ok().flatten()
+    pub async fn handshake_with_timeout(
+        &self,
+        node: &Arc<Node>,
+        stream: TcpStream,
+        host: IpAddr,
+    ) -> Option<AcceptedConnection> {
+        let result = tokio::time::timeout(SHORT_HANDSHAKE_TIMEOUT, self.handshake(node, stream, host)).await;
+        result.ok().flatten()
     }
 
     /// Somebody spoke TLS, and this listener does not.
-    pub fn heard_tls(&self, host: IpAddr) {
-        let why = "it speaks TLS, and this listener plain text; its security.protocol should be PLAINTEXT";
-        self.refuses(host, "tls", &why);
+    pub fn record_unexpected_tls(&self, host: IpAddr) {
+        let reason = "it speaks TLS, and this listener plain text; its security.protocol should be PLAINTEXT";
+        self.record_rejection(host, "tls", &reason);
     }
 
     /// Somebody is not let in.
-    pub fn refuses(&self, host: IpAddr, reason: &'static str, why: &dyn Display) {
-        self.metrics.turned_away.record(&self.name, host, reason, why);
+    pub fn record_rejection(&self, host: IpAddr, reason: &'static str, detail: &dyn Display) {
+        self.metrics
+            .rejected_connections
+            .record(&self.name, host, reason, detail);
     }
 }

@@ -5,58 +5,61 @@
 use wire::messages::SaslAuthenticateResponse;
 use wire::{ErrorCode, RequestHeader};
 
-use crate::handlers::answer::{Answer, plain};
+use crate::handlers::answer::{HandlerResult, respond};
 use crate::net::response::Response;
 
 /// How much of a name that somebody gives himself is told.
-const NAME_LETTERS_MAX: usize = 64;
+const NAME_CHARS_MAX: usize = 64;
 
 /// Somebody does not get in.
-pub struct Farewell {
+pub struct AuthFailure {
     /// What he is told, if anything.
-    pub answer: Option<Response>,
+    pub response: Option<Response>,
     /// Why.
-    pub why: Why,
+    pub reason: AuthFailureReason,
 }
 
 /// Why somebody does not get in.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Why {
+pub enum AuthFailureReason {
     /// He went, as probes do.
-    Gone,
+    Disconnected,
     /// He speaks TLS where it is not spoken.
-    SpeaksTls,
+    UnexpectedTls,
     /// Something that the operator may want to know: in a word, and in a sentence.
-    Refused(&'static str, String),
+    Rejected(&'static str, String),
 }
 
-impl Farewell {
+impl AuthFailure {
     /// He is told nothing.
-    pub fn silent(why: Why) -> Farewell {
-        Farewell { answer: None, why }
+    pub fn without_response(reason: AuthFailureReason) -> AuthFailure {
+        AuthFailure {
+            response: None,
+            reason,
+        }
     }
 
     /// He is told so much, if there is an answer.
-    pub fn refused(answer: Answer, reason: &'static str, why: String) -> Farewell {
-        let answer = match answer {
-            Answer::Send(response) => Some(response),
-            Answer::Nothing | Answer::Close => None,
+    pub fn rejected(result: HandlerResult, reason: &'static str, detail: String) -> AuthFailure {
+        let result = match result {
+            HandlerResult::Send(response) => Some(response),
+            HandlerResult::NoResponse | HandlerResult::Close => None,
         };
-        Farewell {
-            answer,
-            why: Why::Refused(reason, why),
+        AuthFailure {
+            response: result,
+            reason: AuthFailureReason::Rejected(reason, detail),
         }
     }
 }
 
 /// He does not even try to log in.
-pub fn no_client(why: String) -> Why {
-    Why::Refused("no_login", why)
+pub fn not_authenticated(reason: String) -> AuthFailureReason {
+    AuthFailureReason::Rejected("no_login", reason)
 }
 
 /// A name as somebody gives it, fit to be read by people.
-pub fn shortened(name: &str) -> String {
-    let start: String = name.chars().take(NAME_LETTERS_MAX).collect();
+pub fn truncate_name(name: &str) -> String {
+    let start: String = name.chars().take(NAME_CHARS_MAX).collect();
     format!("{start:?}")
 }
 
@@ -64,22 +67,28 @@ pub fn shortened(name: &str) -> String {
 ///
 /// # Errors
 /// One that cannot.
-pub fn sent(answer: Answer) -> Result<Response, Farewell> {
-    match answer {
-        Answer::Send(response) => Ok(response),
-        Answer::Nothing | Answer::Close => Err(Farewell::silent(Why::Gone)),
+pub fn require_response(result: HandlerResult) -> Result<Response, AuthFailure> {
+    match result {
+        HandlerResult::Send(response) => Ok(response),
+        HandlerResult::NoResponse | HandlerResult::Close => {
+            Err(AuthFailure::without_response(AuthFailureReason::Disconnected))
+        }
     }
 }
 
 /// The last answer to somebody whose login failed. With raw tokens there is none.
-pub fn refused(header: Option<&RequestHeader>, told: String, why: String) -> Farewell {
+pub fn authentication_failed(
+    header: Option<&RequestHeader>,
+    client_message: String,
+    reason: String,
+) -> AuthFailure {
     let refusal = SaslAuthenticateResponse {
         error_code: ErrorCode::SASL_AUTHENTICATION_FAILED,
-        error_message: Some(told),
+        error_message: Some(client_message),
         ..Default::default()
     };
-    let answer = header.map_or(Answer::Close, |header| {
-        plain(header, header.api_version, &refusal)
+    let result = header.map_or(HandlerResult::Close, |header| {
+        respond(header, header.api_version, &refusal)
     });
-    Farewell::refused(answer, "login", why)
+    AuthFailure::rejected(result, "login", reason)
 }

@@ -10,16 +10,16 @@ use ids::Moment;
 use tokio::time::{Sleep, sleep};
 
 /// The limit, and a timer that ends no later than it can be reached.
-pub struct Idleness(Option<(Duration, Pin<Box<Sleep>>)>);
+pub struct IdleTimer(Option<(Duration, Pin<Box<Sleep>>)>);
 
-impl Idleness {
+impl IdleTimer {
     /// A connection is idle after so long, or never.
-    pub fn after(limit: Option<Duration>) -> Idleness {
-        Idleness(limit.map(|limit| (limit, Box::pin(sleep(limit)))))
+    pub fn new(limit: Option<Duration>) -> IdleTimer {
+        IdleTimer(limit.map(|limit| (limit, Box::pin(sleep(limit)))))
     }
 
     /// Ends when the limit has passed since this moment.
-    pub async fn too_long(&mut self, since: Moment, clock: &dyn Clock) {
+    pub async fn expired(&mut self, since: Moment, clock: &dyn Clock) {
         let Some((limit, timer)) = &mut self.0 else {
             return std::future::pending().await;
         };
@@ -27,7 +27,7 @@ impl Idleness {
             timer.as_mut().await;
             match limit.saturating_sub(clock.now().since(since)) {
                 Duration::ZERO => return,
-                left => timer.set(sleep(left)),
+                remaining => timer.set(sleep(remaining)),
             }
         }
     }

@@ -11,37 +11,37 @@ use tracing::debug;
 use wire::{Reader, RequestHeader};
 
 use crate::handlers;
-use crate::handlers::answer::Answer;
-use crate::net::inbox::{Inbox, Read};
+use crate::handlers::answer::HandlerResult;
+use crate::net::inbox::{FrameReader, ReadOutcome};
 use crate::net::outbox;
 use crate::net::socket::Socket;
 
 /// How long somebody may take to ask, and to go.
-const PATIENCE: Duration = Duration::from_secs(3);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 /// No client begins with more.
 const FIRST_BYTES_MAX: usize = 16 * 1024;
 
 /// Answers somebody who speaks plain text where TLS is spoken. An alert would be read as the length of an answer, of 352 MB; but
 /// every Kafka client first asks what is served, and ends with an error when he hears that nothing is.
-pub async fn speaks_plain_text(stream: TcpStream) {
+pub async fn reject_plaintext(stream: TcpStream) {
     let mut socket = Socket::Plain(stream);
-    let answered = tokio::time::timeout(PATIENCE, answer(&mut socket)).await;
-    if let Ok(Err(error)) = answered {
+    let result = tokio::time::timeout(REPLY_TIMEOUT, respond_until_closed(&mut socket)).await;
+    if let Ok(Err(error)) = result {
         debug!(%error, "it is no client that could be told");
     }
 }
 
 /// Answers until the other end goes. Some ask again.
-async fn answer(socket: &mut Socket) -> io::Result<()> {
-    let mut inbox = Inbox::new(FIRST_BYTES_MAX);
+async fn respond_until_closed(socket: &mut Socket) -> io::Result<()> {
+    let mut frame_reader = FrameReader::new(FIRST_BYTES_MAX);
     loop {
-        if let Some(frame) = inbox.take_frame().map_err(invalid)? {
+        if let Some(frame) = frame_reader.take_frame().map_err(invalid)? {
             let header = RequestHeader::decode(&mut Reader::new(frame)).map_err(invalid)?;
-            let Answer::Send(response) = handlers::nothing_is_served(&header) else {
+            let HandlerResult::Send(response) = handlers::respond_unsupported(&header) else {
                 return Err(io::ErrorKind::Unsupported.into());
             };
             outbox::send(socket, &response, None, None).await?;
-        } else if inbox.fill(socket).await? == Read::End {
+        } else if frame_reader.fill(socket).await? == ReadOutcome::Eof {
             return Ok(());
         }
     }

@@ -11,65 +11,69 @@ use broker_core::pipeline::RequestId;
 use host::Clock;
 use ids::Moment;
 
-use crate::handlers::answer::{Later, Step};
-use crate::quotas::Meter;
+use crate::handlers::answer::{HandlerStep, PendingStep};
+use crate::quotas::QuotaMeter;
 
 /// What a request at work reports.
-pub struct Report {
+pub struct StepReport {
     /// Which.
     pub id: RequestId,
     /// What.
-    pub step: Step,
+    pub step: HandlerStep,
     /// When its handler first had to wait for something, or ended.
-    pub waited: Moment,
+    pub first_yield: Moment,
 }
 
 /// A report that is still to come.
-pub struct Timed {
+pub struct TimedStep {
     id: RequestId,
-    step: Later<Step>,
+    step: PendingStep<HandlerStep>,
     clock: Arc<dyn Clock>,
-    waited: Option<Moment>,
+    first_yield: Option<Moment>,
 }
 
-impl Timed {
+impl TimedStep {
     /// Of this request.
-    pub fn of(id: RequestId, step: Later<Step>, clock: &Arc<dyn Clock>) -> Timed {
-        Timed {
+    pub fn new(id: RequestId, step: PendingStep<HandlerStep>, clock: &Arc<dyn Clock>) -> TimedStep {
+        TimedStep {
             id,
             step,
             clock: Arc::clone(clock),
-            waited: None,
+            first_yield: None,
         }
     }
 }
 
-impl Future for Timed {
-    type Output = Report;
+impl Future for TimedStep {
+    type Output = StepReport;
 
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Report> {
-        let Timed {
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<StepReport> {
+        let TimedStep {
             id,
             step,
             clock,
-            waited,
+            first_yield,
         } = self.get_mut();
         let polled = step.as_mut().poll(context);
-        let (id, waited) = (*id, *waited.get_or_insert_with(|| clock.now()));
-        polled.map(|step| Report { id, step, waited })
+        let (id, first_yield) = (*id, *first_yield.get_or_insert_with(|| clock.now()));
+        polled.map(|step| StepReport {
+            id,
+            step,
+            first_yield,
+        })
     }
 }
 
 /// Counts how long a thread works for a future; waits are not in it.
-pub async fn counted<F: Future>(work: F, clock: &dyn Clock, meter: Option<&Meter>) -> F::Output {
+pub async fn charge_cpu_time<F: Future>(work: F, clock: &dyn Clock, meter: Option<&QuotaMeter>) -> F::Output {
     let mut work = pin!(work);
     let Some(meter) = meter else {
         return work.await;
     };
     poll_fn(|context| {
-        let began = clock.now();
+        let start = clock.now();
         let polled = work.as_mut().poll(context);
-        meter.worked(clock.now().since(began));
+        meter.record_request_time(clock.now().since(start));
         polled
     })
     .await

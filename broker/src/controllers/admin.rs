@@ -24,7 +24,7 @@ use tonic::transport::Channel;
 use tonic::{Response, Status};
 use tracing::debug;
 
-use super::{Controllers, MESSAGE_BYTES_MAX, REPLY_BYTES_MAX};
+use super::{ControllerClient, MESSAGE_BYTES_MAX, REPLY_BYTES_MAX};
 
 /// One attempt may take this long: a controller that hangs is as good as one that is gone, and the command is safe to
 /// send again.
@@ -33,19 +33,19 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 const BACKOFF: Duration = Duration::from_millis(30);
 /// So often it may be said that nothing is decided for now, for about a second: another controller may take over
 /// meanwhile. Then the caller is told why, instead of only that its time is over.
-const UNAVAILABLE_MAX: usize = 30;
+const UNAVAILABLE_RETRIES_MAX: usize = 30;
 
 /// No controller answered in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no active controller answered in time")]
-pub struct OutOfTime;
+pub struct ControllerTimeout;
 
 /// Why a command has no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unanswered {
+pub enum ForwardError {
     /// It may have been carried out all the same.
     #[error(transparent)]
-    OutOfTime(#[from] OutOfTime),
+    TimedOut(#[from] ControllerTimeout),
     /// No controller takes in so much at once; it was sent to none.
     #[error("{given} bytes for the controller, which takes at most {MESSAGE_BYTES_MAX} in one request")]
     TooLarge {
@@ -55,7 +55,7 @@ pub enum Unanswered {
 }
 
 /// A command and its reply.
-pub trait Command: Message + Clone + Send + 'static {
+pub trait ControllerRequest: Message + Clone + Send + 'static {
     /// What the controller answers.
     type Reply: Send;
 
@@ -71,7 +71,7 @@ pub trait Command: Message + Clone + Send + 'static {
 
 macro_rules! command {
     ($request:ident, $reply:ident, $method:ident) => {
-        impl Command for $request {
+        impl ControllerRequest for $request {
             type Reply = $reply;
 
             async fn send(self, mut client: AdminClient<Channel>) -> Result<Response<$reply>, Status> {
@@ -121,46 +121,46 @@ command!(
 /// Sends a command until an active controller answers.
 ///
 /// # Errors
-/// [`Unanswered`] when none did within `time`, or none would.
-pub async fn forward<C: Command>(
-    controllers: &Arc<Controllers>,
+/// [`ForwardError`] when none did within `time`, or none would.
+pub async fn forward<C: ControllerRequest>(
+    controllers: &Arc<ControllerClient>,
     command: C,
-    time: Duration,
-) -> Result<C::Reply, Unanswered> {
+    timeout: Duration,
+) -> Result<C::Reply, ForwardError> {
     // Sent, it would look like a controller that is gone, and be sent again and again until the time is over.
-    let given = command.encoded_len();
-    if MESSAGE_BYTES_MAX < given {
-        return Err(Unanswered::TooLarge { given });
+    let size_bytes = command.encoded_len();
+    if MESSAGE_BYTES_MAX < size_bytes {
+        return Err(ForwardError::TooLarge { given: size_bytes });
     }
-    tokio::time::timeout(time, until_answered(controllers, command))
+    tokio::time::timeout(timeout, send_with_retries(controllers, command))
         .await
-        .map_err(|_| OutOfTime.into())
+        .map_err(|_| ControllerTimeout.into())
 }
 
-async fn until_answered<C: Command>(controllers: &Controllers, command: C) -> C::Reply {
+async fn send_with_retries<C: ControllerRequest>(controllers: &ControllerClient, command: C) -> C::Reply {
     let mut unavailable = 0;
     loop {
         let address = controllers.candidate();
         match attempt(controllers, &address, command.clone()).await {
             Ok(reply) => match C::refusal(&reply) {
-                Some(refusal) if is_to_be_tried_again(refusal, unavailable) => {
+                Some(refusal) if is_retriable(refusal, unavailable) => {
                     debug!(%address, why = %refusal.message, "a controller does not decide now");
                     unavailable += usize::from(refusal.kind() == RefusalKind::Unavailable);
-                    controllers.unlearn(&address, refusal.active.as_ref());
+                    controllers.forget_active(&address, refusal.active.as_ref());
                 }
                 _ => return reply,
             },
             Err(status) => {
                 debug!(%address, %status, "a controller did not answer");
-                controllers.unlearn(&address, None);
+                controllers.forget_active(&address, None);
             }
         }
         tokio::time::sleep(BACKOFF).await;
     }
 }
 
-async fn attempt<C: Command>(
-    controllers: &Controllers,
+async fn attempt<C: ControllerRequest>(
+    controllers: &ControllerClient,
     address: &str,
     command: C,
 ) -> Result<C::Reply, Status> {
@@ -175,10 +175,10 @@ async fn attempt<C: Command>(
 }
 
 /// Where `unavailable` says how often nobody could decide before.
-fn is_to_be_tried_again(refusal: &Refusal, unavailable: usize) -> bool {
+fn is_retriable(refusal: &Refusal, unavailable: usize) -> bool {
     match refusal.kind() {
         RefusalKind::NotActive => true,
-        RefusalKind::Unavailable => unavailable < UNAVAILABLE_MAX,
+        RefusalKind::Unavailable => unavailable < UNAVAILABLE_RETRIES_MAX,
         _ => false,
     }
 }

@@ -10,40 +10,40 @@ use millrace_proto::v1::StatusRequest;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use tracing::{debug, info};
 
-use super::Controllers;
+use super::ControllerClient;
 
 /// Between two questions.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 /// How long one answer may take.
-const PATIENCE: Duration = Duration::from_secs(2);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Asks until a controller knows its cluster.
-pub async fn ask(controllers: &Arc<Controllers>, clock: &dyn Clock) -> String {
+pub async fn fetch_cluster_id(controllers: &Arc<ControllerClient>, clock: &dyn Clock) -> String {
     info!("waiting for a controller to tell which cluster this is");
     loop {
         let address = controllers.any();
-        let why = match one(controllers, &address).await {
+        let reason = match query_controller(controllers, &address).await {
             Ok(cluster_id) => {
-                controllers.answered();
+                controllers.record_reachable();
                 return cluster_id;
             }
-            Err(why) => why,
+            Err(reason) => reason,
         };
-        debug!(%address, %why, "no answer");
+        debug!(%address, why = %reason, "no answer");
         let now = clock.now();
-        controllers.unanswered(&address, &why, now);
-        tokio::time::sleep(PAUSE).await;
+        controllers.record_unreachable(&address, &reason, now);
+        tokio::time::sleep(RETRY_BACKOFF).await;
     }
 }
 
 /// What one of them knows, or why it does not tell.
-async fn one(controllers: &Controllers, address: &str) -> Result<String, String> {
+async fn query_controller(controllers: &ControllerClient, address: &str) -> Result<String, String> {
     let channel = controllers.channel(address);
     let mut client = MetadataClient::new(channel);
-    match tokio::time::timeout(PATIENCE, client.status(StatusRequest {})).await {
+    match tokio::time::timeout(STATUS_TIMEOUT, client.status(StatusRequest {})).await {
         Ok(Ok(status)) if !status.get_ref().cluster_id.is_empty() => Ok(status.into_inner().cluster_id),
         Ok(Ok(_)) => Err("it does not know its cluster yet".to_owned()),
-        Ok(Err(status)) => Err(super::why(&status)),
-        Err(_) => Err(format!("silent for {} s", PATIENCE.as_secs())),
+        Ok(Err(status)) => Err(super::describe_status(&status)),
+        Err(_) => Err(format!("silent for {} s", STATUS_TIMEOUT.as_secs())),
     }
 }

@@ -22,12 +22,12 @@ use tokio::task::JoinHandle;
 use tracing::{debug, error, info};
 
 use super::MESSAGE_BYTES_MAX;
-use super::past::Past;
-use super::told::Told;
+use super::past::LineageFile;
+use super::told::LifecycleInput;
 use crate::node::Node;
-use crate::node::stop::Reason;
+use crate::node::stop::StopReason;
 use crate::storage::event::{Event as LaneEvent, LaneHandle};
-use crate::storage::shared::configured_min_in_sync;
+use crate::storage::shared::configured_min_isr;
 
 /// What reaches the task beside the clock.
 enum Incoming {
@@ -36,41 +36,41 @@ enum Incoming {
 }
 
 /// Follows the metadata until the node stops.
-pub struct Following {
+pub struct MetadataStream {
     node: Arc<Node>,
-    follower: MetadataLoader,
+    loader: MetadataLoader,
     lanes: Vec<LaneHandle>,
     lane_count: NonZeroUsize,
-    session: UnboundedSender<Told>,
+    session: UnboundedSender<LifecycleInput>,
     /// Who was followed last.
-    followed: String,
+    last_address: String,
     sender: UnboundedSender<Incoming>,
     incoming: UnboundedReceiver<Incoming>,
     stream: Option<JoinHandle<()>>,
-    first: bool,
+    is_first_image: bool,
 }
 
-impl Following {
+impl MetadataStream {
     /// A follower that has not begun. The session is told how far every lane is, and who is active.
     pub fn new(
         node: Arc<Node>,
-        follower: MetadataLoader,
+        loader: MetadataLoader,
         lanes: Vec<LaneHandle>,
-        session: UnboundedSender<Told>,
-    ) -> Following {
+        session: UnboundedSender<LifecycleInput>,
+    ) -> MetadataStream {
         let (sender, incoming) = unbounded_channel();
         let lane_count = NonZeroUsize::new(lanes.len()).expect("there is a lane at least");
-        Following {
+        MetadataStream {
             node,
-            follower,
+            loader,
             lanes,
             lane_count,
             session,
-            followed: String::new(),
+            last_address: String::new(),
             sender,
             incoming,
             stream: None,
-            first: true,
+            is_first_image: true,
         }
     }
 
@@ -79,18 +79,18 @@ impl Following {
         let mut event = Event::Tick;
         loop {
             let now = self.node.now();
-            for effect in self.follower.step(event, now) {
-                if self.carry_out(effect).is_err() {
+            for effect in self.loader.step(event, now) {
+                if self.apply_effect(effect).is_err() {
                     return;
                 }
             }
-            let pause = self.follower.next_tick().since(self.node.now());
+            let pause = self.loader.next_tick().since(self.node.now());
             event = tokio::select! {
                 incoming = self.incoming.recv() => match incoming {
                     Some(Incoming::Core(event)) => event,
-                    Some(Incoming::Undecodable(why)) => {
-                        error!(%why, "committed metadata cannot be read; this release is older than the cluster's");
-                        self.node.stop.request(Reason::Metadata(why.to_string()));
+                    Some(Incoming::Undecodable(reason)) => {
+                        error!(why = %reason, "committed metadata cannot be read; this release is older than the cluster's");
+                        self.node.stop.request(StopReason::Metadata(reason.to_string()));
                         return;
                     }
                     None => return,
@@ -100,7 +100,7 @@ impl Following {
         }
     }
 
-    fn carry_out(&mut self, effect: Effect) -> Result<(), LoaderFault> {
+    fn apply_effect(&mut self, effect: Effect) -> Result<(), LoaderFault> {
         match effect {
             Effect::Open {
                 stream,
@@ -112,11 +112,13 @@ impl Following {
             Effect::Publish { before, after } => self.publish(&before, &after),
             // Whoever listens lives as long as the node.
             Effect::Applied(offset) => {
-                self.node.applied(offset);
-                let _ = self.session.send(Told::Applied(offset));
+                self.node.set_applied_offset(offset);
+                let _ = self.session.send(LifecycleInput::Applied(offset));
             }
             Effect::ActiveController(active) => debug!(%active, "active controller"),
-            Effect::ActiveControllerChanged(active) => drop(self.session.send(Told::OtherIsActive(active))),
+            Effect::ActiveControllerChanged(active) => {
+                drop(self.session.send(LifecycleInput::ActiveChanged(active)))
+            }
             Effect::LineageDiffers { current: held } => {
                 error!(
                     next_offset = held.next_offset.0,
@@ -126,7 +128,7 @@ impl Following {
             }
             Effect::Stop(fault) => {
                 error!(%fault, "the metadata cannot be followed");
-                self.node.stop.request(Reason::Metadata(fault.to_string()));
+                self.node.stop.request(StopReason::Metadata(fault.to_string()));
                 return Err(fault);
             }
         }
@@ -147,18 +149,18 @@ impl Following {
             next_offset: next_offset.0,
             last_term: last_term.0,
             broker: Some(self.node.id.0),
-            followed: followed_by(&self.node),
+            followed: followed_lineage(&self.node),
             history: false,
         };
-        let address = node.controllers.any_but(&self.followed);
-        self.followed.clone_from(&address);
+        let address = node.controllers.any_except(&self.last_address);
+        self.last_address.clone_from(&address);
         self.stream = Some(tokio::spawn(async move {
             if let Err(status) = read_stream(&node, &address, stream, request, &sender).await {
                 debug!(%address, %status, "metadata stream ended");
                 if status.code() == tonic::Code::FailedPrecondition {
-                    node.health.is_refused(Some(status.message()));
+                    node.health.set_metadata_refusal(Some(status.message()));
                     node.controllers
-                        .unanswered(&address, status.message(), node.now());
+                        .record_unreachable(&address, status.message(), node.now());
                 }
             }
             let _ = sender.send(Incoming::Core(Event::Closed { stream }));
@@ -166,18 +168,18 @@ impl Following {
     }
 
     fn publish(&mut self, before: &Arc<Image>, after: &Arc<Image>) {
-        if std::mem::take(&mut self.first) {
-            self.node.set_strays_aside(after);
+        if std::mem::take(&mut self.is_first_image) {
+            self.node.rename_stray_logs(after);
         }
         if !before.configs.ptr_eq(&after.configs) {
-            self.node.throttle_by(after);
+            self.node.update_throttles(after);
         }
-        let configured = configured_min_in_sync(&self.node.config);
-        let mut shares: Vec<Vec<lanes::ReplicaChange>> = vec![Vec::new(); self.lanes.len()];
+        let configured = configured_min_isr(&self.node.config);
+        let mut actions_by_lane: Vec<Vec<lanes::ReplicaChange>> = vec![Vec::new(); self.lanes.len()];
         for action in lanes::replica_changes(before, after, self.node.id, configured) {
-            shares[lanes::lane_for(action.partition(), self.lane_count)].push(action);
+            actions_by_lane[lanes::lane_for(action.partition(), self.lane_count)].push(action);
         }
-        for (index, actions) in shares.into_iter().enumerate() {
+        for (index, actions) in actions_by_lane.into_iter().enumerate() {
             let (sender, next_offset) = (self.sender.clone(), after.next_offset);
             let done = Box::new(move || {
                 // The receiver lives as long as the node.
@@ -192,22 +194,22 @@ impl Following {
                 done,
             });
         }
-        let has_other_topics = !before.topics.ptr_eq(&after.topics);
-        past_of(&self.node).goes_on(after.snapshot_header(), has_other_topics);
+        let topics_changed = !before.topics.ptr_eq(&after.topics);
+        lineage_file(&self.node).advance(after.snapshot_header(), topics_changed);
         // Lanes first: whoever sees this image and sends a lane something finds the lane ahead of it.
         self.node.publish(Arc::clone(after));
     }
 }
 
-fn past_of(node: &Node) -> &Arc<Past> {
+fn lineage_file(node: &Node) -> &Arc<LineageFile> {
     node.controllers
-        .past(&node.dirs.host().disk, &node.settings.log_dirs)
+        .lineage(&node.dirs.host().disk, &node.settings.log_dirs)
 }
 
 /// The history that the logs here go back to. Without logs there is nothing to lose with another one.
-pub(super) fn followed_by(node: &Node) -> Option<v1::Followed> {
-    let followed = past_of(node).followed()?;
-    (!node.dirs.on_disk().is_empty()).then_some(followed)
+pub(super) fn followed_lineage(node: &Node) -> Option<v1::Followed> {
+    let followed = lineage_file(node).followed()?;
+    (!node.dirs.partitions_on_disk().is_empty()).then_some(followed)
 }
 
 async fn read_stream(
@@ -223,23 +225,23 @@ async fn read_stream(
     while let Some(event) = events.message().await? {
         let Some(event) = event.event else { continue };
         if let v1::follow_event::Event::Hello(hello) = &event {
-            node.health.is_refused(None);
-            past_of(node).goes_back_to(hello.founding.clone()).await;
+            node.health.set_metadata_refusal(None);
+            lineage_file(node).set_bootstrap_id(hello.founding.clone()).await;
         }
-        let incoming = translated(node, stream, event);
-        let ends = matches!(incoming, Incoming::Undecodable(_));
-        if sender.send(incoming).is_err() || ends {
+        let incoming = convert_event(node, stream, event);
+        let is_fatal = matches!(incoming, Incoming::Undecodable(_));
+        if sender.send(incoming).is_err() || is_fatal {
             break;
         }
     }
     Ok(())
 }
 
-fn translated(node: &Node, stream: StreamId, event: v1::follow_event::Event) -> Incoming {
+fn convert_event(node: &Node, stream: StreamId, event: v1::follow_event::Event) -> Incoming {
     use v1::follow_event::Event as Said;
     match event {
         Said::Hello(hello) => {
-            node.learn_cluster_id(&hello.cluster_id);
+            node.set_cluster_id(&hello.cluster_id);
             let lineage = if hello.lineage_differs {
                 Lineage::Differs
             } else {
@@ -251,14 +253,14 @@ fn translated(node: &Node, stream: StreamId, event: v1::follow_event::Event) -> 
                 lineage,
             })
         }
-        Said::Snapshot(piece) => {
+        Said::Snapshot(chunk) => {
             let header = SnapshotHeader {
-                next_offset: MetadataOffset(piece.next_offset),
-                last_term: Term(piece.last_term),
+                next_offset: MetadataOffset(chunk.next_offset),
+                last_term: Term(chunk.last_term),
             };
             let records: Result<Vec<Record>, _> =
-                piece.records.iter().map(|bytes| Record::decode(bytes)).collect();
-            let place = if piece.last {
+                chunk.records.iter().map(|bytes| Record::decode(bytes)).collect();
+            let position = if chunk.last {
                 ChunkPosition::Last
             } else {
                 ChunkPosition::Intermediate
@@ -269,7 +271,7 @@ fn translated(node: &Node, stream: StreamId, event: v1::follow_event::Event) -> 
                     chunk: SnapshotChunk {
                         header,
                         records,
-                        position: place,
+                        position,
                     },
                 }),
                 Err(error) => Incoming::Undecodable(error),
@@ -280,9 +282,9 @@ fn translated(node: &Node, stream: StreamId, event: v1::follow_event::Event) -> 
             Err(error) => Incoming::Undecodable(error),
         },
         Said::Progress(progress) => {
-            node.controllers.learn_voters(&progress.voters);
+            node.controllers.update_voters(&progress.voters);
             if let Some(active) = &progress.active {
-                node.controllers.learn(active);
+                node.controllers.set_active(active);
             }
             Incoming::Core(Event::Progress {
                 stream,

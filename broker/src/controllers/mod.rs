@@ -27,11 +27,11 @@ use parking_lot::Mutex;
 use tonic::transport::Channel;
 use tracing::{info, warn};
 
-use self::past::Past;
-use self::silence::{Silence, Untold};
+use self::past::LineageFile;
+use self::silence::{UnreachableReport, UnreachableTracker};
 
 /// One that drops packets must not hold up the search for another controller.
-const PATIENCE: ChannelTimeouts = ChannelTimeouts {
+const CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
     connect: Duration::from_secs(1),
     keep_alive: Some(Duration::from_secs(2)),
 };
@@ -42,14 +42,15 @@ const REPLY_BYTES_MAX: usize = 32 * MESSAGE_BYTES_MAX;
 
 /// The controllers as far as this broker knows them.
 #[derive(Debug)]
-pub struct Controllers {
+#[doc(alias = "NodeToControllerChannelManager")]
+pub struct ControllerClient {
     /// `host:port` of each, as configured; names stay names.
     configured: Vec<String>,
     /// How they are reached by TLS; `None` is in plain text.
-    nodes: Option<NodeSecurity>,
+    node_security: Option<NodeSecurity>,
     state: Mutex<State>,
-    silence: Mutex<Silence>,
-    past: OnceLock<Arc<Past>>,
+    unreachable: Mutex<UnreachableTracker>,
+    lineage: OnceLock<Arc<LineageFile>>,
 }
 
 #[derive(Debug, Default)]
@@ -58,29 +59,30 @@ struct State {
     /// As controllers told of each other.
     addresses: HashMap<ControllerId, String>,
     /// The voters that are not configured.
-    more: Vec<String>,
+    discovered: Vec<String>,
     /// Who said last to be active, or was said to be.
     active: Option<String>,
     /// Where to go on when nobody is believed to be active.
-    next: usize,
+    next_index: usize,
 }
 
-impl Controllers {
+impl ControllerClient {
     /// The controllers at these addresses, which are reached by TLS where `nodes` say how.
-    pub fn new(addresses: &[ControllerAddress], nodes: Option<NodeSecurity>) -> Controllers {
-        let written = |address: &ControllerAddress| format_host_port(&address.host, address.port);
-        Controllers {
-            configured: addresses.iter().map(written).collect(),
-            nodes,
+    pub fn new(addresses: &[ControllerAddress], node_security: Option<NodeSecurity>) -> ControllerClient {
+        let format_address = |address: &ControllerAddress| format_host_port(&address.host, address.port);
+        ControllerClient {
+            configured: addresses.iter().map(format_address).collect(),
+            node_security,
             state: Mutex::default(),
-            silence: Mutex::default(),
-            past: OnceLock::new(),
+            unreachable: Mutex::default(),
+            lineage: OnceLock::new(),
         }
     }
 
     /// Which history of metadata the logs in these directories go back to.
-    pub fn past(&self, disk: &Arc<dyn Disk>, log_dirs: &[PathBuf]) -> &Arc<Past> {
-        self.past.get_or_init(|| Past::read(Arc::clone(disk), log_dirs))
+    pub fn lineage(&self, disk: &Arc<dyn Disk>, log_dirs: &[PathBuf]) -> &Arc<LineageFile> {
+        self.lineage
+            .get_or_init(|| LineageFile::read(Arc::clone(disk), log_dirs))
     }
 
     /// The address to ask next: the one believed to be active, else each in turn.
@@ -89,49 +91,49 @@ impl Controllers {
         if let Some(active) = &state.active {
             return active.clone();
         }
-        self.in_turn(&mut state)
+        self.round_robin(&mut state)
     }
 
     /// Some controller, each in turn: for what any of them can answer.
     pub fn any(&self) -> String {
-        self.in_turn(&mut self.state.lock())
+        self.round_robin(&mut self.state.lock())
     }
 
     /// The same, but not this one again if there is another: it may have fallen silent.
-    pub fn any_but(&self, last: &str) -> String {
+    pub fn any_except(&self, last: &str) -> String {
         let mut state = self.state.lock();
-        let next = self.in_turn(&mut state);
+        let next = self.round_robin(&mut state);
         if next == last {
-            self.in_turn(&mut state)
+            self.round_robin(&mut state)
         } else {
             next
         }
     }
 
-    fn in_turn(&self, state: &mut State) -> String {
-        let chosen = state.next % (self.configured.len() + state.more.len());
-        state.next = state.next.wrapping_add(1);
-        let mut all = self.configured.iter().chain(&state.more);
+    fn round_robin(&self, state: &mut State) -> String {
+        let chosen = state.next_index % (self.configured.len() + state.discovered.len());
+        state.next_index = state.next_index.wrapping_add(1);
+        let mut all = self.configured.iter().chain(&state.discovered);
         all.nth(chosen).cloned().unwrap_or_default()
     }
 
     /// Notes who may become active. Those that are configured may all be gone one day.
-    pub fn learn_voters(&self, voters: &[v1::ControllerAddress]) {
+    pub fn update_voters(&self, voters: &[v1::ControllerAddress]) {
         let addresses = voters.iter().map(|voter| &voter.address);
-        self.state.lock().more = addresses
+        self.state.lock().discovered = addresses
             .filter(|address| !self.configured.contains(address))
             .cloned()
             .collect();
     }
 
     /// The address to open a session at: that of a named controller where it is known, else as [`Self::candidate`].
-    pub fn for_session(&self, prefer: Option<ControllerId>) -> String {
+    pub fn session_address(&self, prefer: Option<ControllerId>) -> String {
         let known = prefer.and_then(|id| self.state.lock().addresses.get(&id).cloned());
         known.unwrap_or_else(|| self.candidate())
     }
 
     /// Notes who is active.
-    pub fn learn(&self, active: &v1::ControllerAddress) {
+    pub fn set_active(&self, active: &v1::ControllerAddress) {
         if !active.address.is_empty() {
             let mut state = self.state.lock();
             state
@@ -142,7 +144,7 @@ impl Controllers {
     }
 
     /// Notes that this one is not active, or does not answer; `hint` is whom it named.
-    pub fn unlearn(&self, address: &str, hint: Option<&v1::ControllerAddress>) {
+    pub fn forget_active(&self, address: &str, hint: Option<&v1::ControllerAddress>) {
         let mut state = self.state.lock();
         match hint {
             Some(hint) if !hint.address.is_empty() && hint.address != address => {
@@ -157,18 +159,21 @@ impl Controllers {
     }
 
     /// This one does not answer, or is of no use. That nobody is gets told.
-    pub fn unanswered(&self, address: &str, why: &str, now: Moment) {
-        let untold = self.silence.lock().goes_on(address, why.to_owned(), now);
-        if let Some(Untold { tried, lasts }) = untold {
-            warn!(%tried, lasts_s = lasts.as_secs(),
+    pub fn record_unreachable(&self, address: &str, reason: &str, now: Moment) {
+        let report = self
+            .unreachable
+            .lock()
+            .record_failure(address, reason.to_owned(), now);
+        if let Some(UnreachableReport { tried, duration }) = report {
+            warn!(%tried, lasts_s = duration.as_secs(),
                 "no controller answers; it is tried on. Look whether the controllers run, whether a majority of them reach each \
                  other, and whether controller.quorum.voters or controller.quorum.bootstrap.servers names them");
         }
     }
 
     /// One answers.
-    pub fn answered(&self) {
-        if self.silence.lock().ends() {
+    pub fn record_reachable(&self) {
+        if self.unreachable.lock().reset() {
             info!("a controller answers");
         }
     }
@@ -176,17 +181,17 @@ impl Controllers {
     /// A connection to an address; made when it is first used, and made again when it broke.
     pub fn channel(&self, address: &str) -> Channel {
         let mut state = self.state.lock();
-        let dialled = || net::channel(address, PATIENCE, self.nodes.as_ref());
-        let channel = state.channels.entry(address.to_owned()).or_insert_with(dialled);
+        let connect = || net::channel(address, CHANNEL_TIMEOUTS, self.node_security.as_ref());
+        let channel = state.channels.entry(address.to_owned()).or_insert_with(connect);
         channel.clone()
     }
 }
 
 /// Why a controller does not answer, in words: the cause of a broken connection lies deep within.
-pub fn why(status: &tonic::Status) -> String {
+pub fn describe_status(status: &tonic::Status) -> String {
     let mut innermost: Option<&dyn std::error::Error> = std::error::Error::source(status);
-    while let Some(deeper) = innermost.and_then(std::error::Error::source) {
-        innermost = Some(deeper);
+    while let Some(source) = innermost.and_then(std::error::Error::source) {
+        innermost = Some(source);
     }
     let message = status.message();
     match innermost.map(ToString::to_string) {
@@ -199,13 +204,13 @@ pub fn why(status: &tonic::Status) -> String {
 mod tests {
     use super::*;
 
-    fn controllers() -> Controllers {
+    fn controllers() -> ControllerClient {
         let address = |port| ControllerAddress {
             id: None,
             host: "c".into(),
             port,
         };
-        Controllers::new(&[address(1), address(2)], None)
+        ControllerClient::new(&[address(1), address(2)], None)
     }
 
     fn named(address: &str) -> v1::ControllerAddress {
@@ -226,11 +231,11 @@ mod tests {
             ],
             ["c:1", "c:2", "c:1"]
         );
-        controllers.learn(&named("c:2"));
+        controllers.set_active(&named("c:2"));
         assert_eq!([controllers.candidate(), controllers.candidate()], ["c:2", "c:2"]);
-        controllers.unlearn("c:2", Some(&named("c:1")));
+        controllers.forget_active("c:2", Some(&named("c:1")));
         assert_eq!(controllers.candidate(), "c:1");
-        controllers.unlearn("c:1", None);
+        controllers.forget_active("c:1", None);
         assert_eq!([controllers.candidate(), controllers.candidate()], ["c:2", "c:1"]);
     }
 
@@ -239,7 +244,7 @@ mod tests {
     fn the_one_that_was_left_is_not_the_next() {
         let controllers = controllers();
         assert_eq!(
-            [controllers.any_but("c:1"), controllers.any_but("c:1")],
+            [controllers.any_except("c:1"), controllers.any_except("c:1")],
             ["c:2", "c:2"]
         );
     }
@@ -247,8 +252,8 @@ mod tests {
     #[test]
     fn a_late_no_from_another_changes_nothing() {
         let controllers = controllers();
-        controllers.learn(&named("c:2"));
-        controllers.unlearn("c:1", None);
+        controllers.set_active(&named("c:2"));
+        controllers.forget_active("c:1", None);
         assert_eq!(controllers.candidate(), "c:2");
     }
 }

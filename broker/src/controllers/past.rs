@@ -21,106 +21,107 @@ use tracing::debug;
 pub const FILE: &str = "metadata.lineage";
 const FILE_BYTES_MAX: u64 = 4096;
 /// Without any new topic it is written again after so many offsets.
-const OFFSETS: i64 = 1_000;
+const WRITE_INTERVAL_OFFSETS: i64 = 1_000;
 /// Changes of so long are written together.
-const PAUSE: Duration = Duration::from_secs(1);
+const WRITE_DELAY: Duration = Duration::from_secs(1);
 
 /// What was followed, in memory and on the disks.
-pub struct Past {
+pub struct LineageFile {
     disk: Arc<dyn Disk>,
     dirs: Vec<PathBuf>,
-    held: Mutex<Held>,
+    state: Mutex<State>,
     /// One write at a time.
-    files: Mutex<()>,
+    write_lock: Mutex<()>,
     /// Whether a write is under way or will be soon.
     is_writing: AtomicBool,
 }
 
-impl std::fmt::Debug for Past {
+impl std::fmt::Debug for LineageFile {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Past").field(&self.followed()).finish()
+        f.debug_tuple("LineageFile").field(&self.followed()).finish()
     }
 }
 
 #[derive(Default)]
-struct Held {
+struct State {
     followed: Followed,
     written: Followed,
 }
 
-impl Past {
+impl LineageFile {
     /// What the log directories say.
-    pub fn read(disk: Arc<dyn Disk>, dirs: &[PathBuf]) -> Arc<Past> {
-        let said = dirs.iter().filter_map(|dir| read(disk.as_ref(), &dir.join(FILE)));
+    pub fn read(disk: Arc<dyn Disk>, dirs: &[PathBuf]) -> Arc<LineageFile> {
+        let stored = dirs.iter().filter_map(|dir| read(disk.as_ref(), &dir.join(FILE)));
         // One of them may have been away for a while.
-        let followed = said.max_by_key(|followed| followed.end).unwrap_or_default();
-        let held = Held {
+        let followed = stored.max_by_key(|followed| followed.end).unwrap_or_default();
+        let state = State {
             written: followed.clone(),
             followed,
         };
-        Arc::new(Past {
+        Arc::new(LineageFile {
             disk,
             dirs: dirs.to_owned(),
-            held: Mutex::new(held),
-            files: Mutex::default(),
+            state: Mutex::new(state),
+            write_lock: Mutex::default(),
             is_writing: AtomicBool::new(false),
         })
     }
 
     /// What was followed, if anything is known of it.
     pub fn followed(&self) -> Option<Followed> {
-        let followed = self.held.lock().followed.clone();
+        let followed = self.state.lock().followed.clone();
         (followed != Followed::default()).then_some(followed)
     }
 
     /// A controller that did not refuse says what its history goes back to. It is durable when this returns: before anything
     /// of that history is.
-    pub async fn goes_back_to(self: &Arc<Self>, founding: Option<String>) {
+    pub async fn set_bootstrap_id(self: &Arc<Self>, bootstrap_id: Option<String>) {
         {
-            let mut held = self.held.lock();
+            let mut state = self.state.lock();
             // One that does not know it says nothing new.
-            let says_less = founding.as_deref().is_none_or(str::is_empty) && held.followed.founding.is_some();
-            if founding.is_none() || says_less || held.followed.founding == founding {
+            let is_less_specific =
+                bootstrap_id.as_deref().is_none_or(str::is_empty) && state.followed.founding.is_some();
+            if bootstrap_id.is_none() || is_less_specific || state.followed.founding == bootstrap_id {
                 return;
             }
-            let was_another = held.followed.founding.is_some();
-            held.followed.founding = founding;
-            if was_another {
-                (held.followed.end, held.followed.last_term) = (0, 0);
+            let changed = state.followed.founding.is_some();
+            state.followed.founding = bootstrap_id;
+            if changed {
+                (state.followed.end, state.followed.last_term) = (0, 0);
             }
         }
-        self.write_in_thread().await;
+        self.write_async().await;
     }
 
     /// Metadata up to there was published.
-    pub fn goes_on(self: &Arc<Self>, to: SnapshotHeader, has_other_topics: bool) {
+    pub fn advance(self: &Arc<Self>, to: SnapshotHeader, topics_changed: bool) {
         {
-            let mut held = self.held.lock();
-            held.followed.end = to.next_offset.0;
-            held.followed.last_term = to.last_term.0;
-            if !has_other_topics && held.followed.end < held.written.end + OFFSETS {
+            let mut state = self.state.lock();
+            state.followed.end = to.next_offset.0;
+            state.followed.last_term = to.last_term.0;
+            if !topics_changed && state.followed.end < state.written.end + WRITE_INTERVAL_OFFSETS {
                 return;
             }
         }
         if !self.is_writing.swap(true, Ordering::AcqRel) {
-            let past = Arc::clone(self);
+            let lineage = Arc::clone(self);
             tokio::spawn(async move {
-                tokio::time::sleep(PAUSE).await;
-                past.is_writing.store(false, Ordering::Release);
-                past.write_in_thread().await;
+                tokio::time::sleep(WRITE_DELAY).await;
+                lineage.is_writing.store(false, Ordering::Release);
+                lineage.write_async().await;
             });
         }
     }
 
-    async fn write_in_thread(self: &Arc<Self>) {
-        let past = Arc::clone(self);
+    async fn write_async(self: &Arc<Self>) {
+        let lineage = Arc::clone(self);
         // A panic there is told by its own hook.
-        let _ = tokio::task::spawn_blocking(move || past.write()).await;
+        let _ = tokio::task::spawn_blocking(move || lineage.write()).await;
     }
 
     fn write(&self) {
-        let _one_at_a_time = self.files.lock();
-        let followed = self.held.lock().followed.clone();
+        let _guard = self.write_lock.lock();
+        let followed = self.state.lock().followed.clone();
         let text = render(&followed);
         for dir in &self.dirs {
             // A directory that failed, or has no room, lacks it; another may have it.
@@ -128,14 +129,14 @@ impl Past {
                 debug!(dir = %dir.display(), %fault, "what was followed is not noted here");
             }
         }
-        self.held.lock().written = followed;
+        self.state.lock().written = followed;
     }
 }
 
 fn render(followed: &Followed) -> String {
-    let founding = followed.founding.as_ref();
+    let bootstrap_id = followed.founding.as_ref();
     let pairs = [
-        ("founding.id", founding.cloned()),
+        ("founding.id", bootstrap_id.cloned()),
         ("next.offset", Some(followed.end.to_string())),
         ("last.term", Some(followed.last_term.to_string())),
         ("version", Some("1".to_owned())),
@@ -170,8 +171,8 @@ mod tests {
 
     use super::*;
 
-    fn past(dirs: &[PathBuf]) -> Arc<Past> {
-        Past::read(Arc::new(OsDisk), dirs)
+    fn lineage_file(dirs: &[PathBuf]) -> Arc<LineageFile> {
+        LineageFile::read(Arc::new(OsDisk), dirs)
     }
 
     fn up_to(next_offset: i64) -> SnapshotHeader {
@@ -185,10 +186,10 @@ mod tests {
     async fn what_was_followed_is_known_after_a_restart_though_one_directory_lost_it() {
         let disks = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         let dirs = disks.each_ref().map(|disk| disk.path().to_owned());
-        let first = past(&dirs);
+        let first = lineage_file(&dirs);
         assert_eq!(first.followed(), None);
-        first.goes_back_to(Some("here".into())).await;
-        first.goes_on(up_to(42), false);
+        first.set_bootstrap_id(Some("here".into())).await;
+        first.advance(up_to(42), false);
         first.write();
 
         replace_file(&OsDisk, &dirs[0].join(FILE), b"founding.id=he").unwrap();
@@ -198,16 +199,16 @@ mod tests {
             end: 42,
             last_term: 3,
         };
-        assert_eq!(past(&dirs).followed(), Some(expected));
+        assert_eq!(lineage_file(&dirs).followed(), Some(expected));
     }
 
     #[tokio::test]
     async fn another_history_begins_at_its_beginning() {
         let disk = tempfile::tempdir().unwrap();
-        let past = past(&[disk.path().to_owned()]);
-        past.goes_back_to(Some("here".into())).await;
-        past.goes_on(up_to(42), false);
-        past.goes_back_to(Some("there".into())).await;
-        assert_eq!(past.followed().unwrap().end, 0);
+        let lineage = lineage_file(&[disk.path().to_owned()]);
+        lineage.set_bootstrap_id(Some("here".into())).await;
+        lineage.advance(up_to(42), false);
+        lineage.set_bootstrap_id(Some("there".into())).await;
+        assert_eq!(lineage.followed().unwrap().end, 0);
     }
 }

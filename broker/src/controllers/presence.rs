@@ -9,18 +9,18 @@ use futures::future::select_ok;
 use metadata::config::split_host_port;
 use net::dial;
 
-use super::{Controllers, PATIENCE};
+use super::{CHANNEL_TIMEOUTS, ControllerClient};
 
-impl Controllers {
+impl ControllerClient {
     /// Dials every address that is known, all at once.
-    pub async fn presence(&self) -> ProbeOutcome {
+    pub async fn probe(&self) -> ProbeOutcome {
         let mut addresses: BTreeSet<String> = self.configured.iter().cloned().collect();
         addresses.extend(self.state.lock().addresses.values().cloned());
-        addresses.extend(self.state.lock().more.iter().cloned());
+        addresses.extend(self.state.lock().discovered.iter().cloned());
         let dials = addresses.into_iter().map(|address| {
             Box::pin(async move {
                 let (host, port) = split_host_port(&address).ok_or(())?;
-                let dialled = dial(host, port, PATIENCE.connect).await;
+                let dialled = dial(host, port, CHANNEL_TIMEOUTS.connect).await;
                 dialled.map(drop).map_err(drop)
             })
         });
@@ -52,9 +52,9 @@ mod tests {
             host: "127.0.0.1".into(),
             port: socket.local_addr().unwrap().port(),
         };
-        let controllers = Controllers::new(&[address(&stopped), address(&hangs)], None);
-        assert_eq!(controllers.presence().await, ProbeOutcome::Unreachable);
+        let controllers = ControllerClient::new(&[address(&stopped), address(&hangs)], None);
+        assert_eq!(controllers.probe().await, ProbeOutcome::Unreachable);
         let _listener = hangs.listen(1).unwrap();
-        assert_eq!(controllers.presence().await, ProbeOutcome::Reachable);
+        assert_eq!(controllers.probe().await, ProbeOutcome::Reachable);
     }
 }

@@ -24,86 +24,87 @@ use tokio_stream::wrappers::ReceiverStream;
 use tracing::{debug, info, warn};
 
 use super::MESSAGE_BYTES_MAX;
-use super::follow::followed_by;
-use super::told::Told;
+use super::follow::followed_lineage;
+use super::told::LifecycleInput;
 use crate::node::Node;
 
 /// Words that may wait to be sent; one question is open at a time, and a goodbye may follow it.
-const WORDS: usize = 4;
+const SEND_QUEUE_CAPACITY: usize = 4;
 
 /// How long the last word may take to reach the controller.
-const GOODBYE_MAX: Duration = Duration::from_millis(200);
+const GOODBYE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// What the rest of the node hears of this broker's life.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Life {
+pub enum LifecycleStatus {
     /// Nothing to be done yet.
     Starting,
     /// Unfenced for the first time: serve clients.
     Serving,
     /// Close the logs and end.
-    Ended(StopCause),
+    Stopped(StopCause),
 }
 
 enum Incoming {
     /// Of the stream with this number.
     Stream(u64, Event),
-    Told(Told),
+    Input(LifecycleInput),
     /// What the look for controllers showed.
-    Looked(ProbeOutcome),
+    Probed(ProbeOutcome),
 }
 
-struct Stream {
-    words: Sender<v1::BrokerSays>,
+struct SessionStream {
+    outbound: Sender<v1::BrokerSays>,
     reader: JoinHandle<()>,
 }
 
 /// The session until the broker's life ends.
-pub struct Session {
+#[doc(alias = "BrokerLifecycleManager")]
+pub struct LifecycleManager {
     node: Arc<Node>,
     lifecycle: BrokerLifecycle,
     incarnation: IncarnationId,
-    life: watch::Sender<Life>,
+    status: watch::Sender<LifecycleStatus>,
     sender: UnboundedSender<Incoming>,
     incoming: UnboundedReceiver<Incoming>,
-    stream: Option<Stream>,
+    stream: Option<SessionStream>,
     streams_opened: u64,
     is_orphaned: bool,
     /// The newest image that every lane has applied.
     applied: Arc<Image>,
-    testimony: Vec<WitnessReport>,
+    witness_reports: Vec<WitnessReport>,
 }
 
-impl Session {
+impl LifecycleManager {
     /// A life that has not begun, and the way to tell it something.
     pub fn new(
         node: Arc<Node>,
         lifecycle: BrokerLifecycle,
         incarnation: IncarnationId,
-        life: watch::Sender<Life>,
-    ) -> Session {
+        status: watch::Sender<LifecycleStatus>,
+    ) -> LifecycleManager {
         let (sender, incoming) = unbounded_channel();
-        Session {
+        LifecycleManager {
             node,
             lifecycle,
             incarnation,
-            life,
+            status,
             sender,
             incoming,
             stream: None,
             streams_opened: 0,
             is_orphaned: false,
             applied: Arc::default(),
-            testimony: Vec::new(),
+            witness_reports: Vec::new(),
         }
     }
 
     /// Passes on what the node tells.
-    pub fn listen(&self, mut told: UnboundedReceiver<Told>) {
+    pub fn forward_inputs(&self, mut input: UnboundedReceiver<LifecycleInput>) {
         let sender = self.sender.clone();
         tokio::spawn(async move {
-            while let Some(told) = told.recv().await {
-                if sender.send(Incoming::Told(told)).is_err() {
+            while let Some(input) = input.recv().await {
+                if sender.send(Incoming::Input(input)).is_err() {
                     return;
                 }
             }
@@ -117,14 +118,14 @@ impl Session {
             while let Some(event) = events.pop() {
                 let now = self.node.now();
                 for effect in self.lifecycle.step(event, now) {
-                    if let Some(event) = self.carry_out(effect).await {
+                    if let Some(event) = self.apply_effect(effect).await {
                         events.push(event);
                     }
                 }
                 if let Some(epoch) = self.lifecycle.epoch() {
                     self.node.set_epoch(epoch);
                 }
-                self.node.health.lives(self.lifecycle.phase());
+                self.node.health.set_phase(self.lifecycle.phase());
             }
             let Some(next) = self.lifecycle.next_tick() else {
                 return;
@@ -133,21 +134,21 @@ impl Session {
                 incoming = self.incoming.recv() => match incoming {
                     Some(Incoming::Stream(number, event)) if number == self.streams_opened => event,
                     Some(Incoming::Stream(..)) => continue,
-                    Some(Incoming::Told(Told::Applied(offset))) => {
+                    Some(Incoming::Input(LifecycleInput::Applied(offset))) => {
                         // Behind the one that is pushed last.
-                        events.extend(self.news_of_applied(offset));
+                        events.extend(self.event_for_applied(offset));
                         Event::Applied(offset)
                     }
-                    Some(Incoming::Told(Told::DirectoryFailed(directory))) => Event::DirectoryFailed(directory),
-                    Some(Incoming::Told(Told::DirectoriesFull(full))) => Event::DirectoriesFull(full),
-                    Some(Incoming::Told(Told::EveryDirectoryFailed)) => Event::EveryDirectoryFailed,
-                    Some(Incoming::Told(Told::OtherIsActive(active))) => Event::ActiveControllerChanged(active),
-                    Some(Incoming::Told(Told::Testimony { testimony, is_urgent })) => {
-                        self.testimony = testimony;
+                    Some(Incoming::Input(LifecycleInput::DirectoryFailed(directory))) => Event::DirectoryFailed(directory),
+                    Some(Incoming::Input(LifecycleInput::DirectoriesFull(full))) => Event::DirectoriesFull(full),
+                    Some(Incoming::Input(LifecycleInput::AllDirectoriesFailed)) => Event::EveryDirectoryFailed,
+                    Some(Incoming::Input(LifecycleInput::ActiveChanged(active))) => Event::ActiveControllerChanged(active),
+                    Some(Incoming::Input(LifecycleInput::WitnessReports { witness_reports, is_urgent })) => {
+                        self.witness_reports = witness_reports;
                         if is_urgent { Event::HeartbeatNeeded } else { continue }
                     }
-                    Some(Incoming::Told(Told::ShutdownAsked)) => Event::ShutdownRequested,
-                    Some(Incoming::Looked(presence)) => Event::ControllersProbed(presence),
+                    Some(Incoming::Input(LifecycleInput::ShutdownRequested)) => Event::ShutdownRequested,
+                    Some(Incoming::Probed(probe_result)) => Event::ControllersProbed(probe_result),
                     None => return,
                 },
                 () = tokio::time::sleep(next.since(self.node.now())) => Event::Tick,
@@ -157,45 +158,47 @@ impl Session {
     }
 
     /// What the controller must hear at once, now that every lane has applied the metadata below an offset.
-    fn news_of_applied(&mut self, offset: MetadataOffset) -> Option<Event> {
+    fn event_for_applied(&mut self, offset: MetadataOffset) -> Option<Event> {
         let (node, image) = (&self.node, Arc::clone(&self.node.published.load().image));
-        let leaves = is_peer_shutting_down(&image, node.id).then_some(Event::PeerShuttingDown);
+        let peer_leaving = is_peer_shutting_down(&image, node.id).then_some(Event::PeerShuttingDown);
         if offset < image.next_offset {
-            return leaves;
+            return peer_leaving;
         }
         let before = std::mem::replace(&mut self.applied, Arc::clone(&image));
-        let cordoned = node.cordoned_untold(&image);
-        let has_other_cordon = cordoned != node.cordoned_untold(&before);
-        let is_idle = !cordoned.is_empty()
+        let cordoned = node.cordoned_dirs_to_report(&image);
+        let cordon_changed = cordoned != node.cordoned_dirs_to_report(&before);
+        let is_ineffective = !cordoned.is_empty()
             && !RequiredLevel::FOR_DIRECTORY_CORDONS
                 .iter()
                 .all(|need| need.is_met(&image));
-        if is_idle && before.features != image.features {
+        if is_ineffective && before.features != image.features {
             warn!(
                 "cordoned.log.dirs keeps no replica away until the levels are finalised: `millrace features upgrade`"
             );
         }
-        leaves.or(
-            (has_other_cordon || log_reports::needs_immediate_report(&before, &image, node.id))
+        peer_leaving.or(
+            (cordon_changed || log_reports::needs_immediate_report(&before, &image, node.id))
                 .then_some(Event::HeartbeatNeeded),
         )
     }
 
-    async fn carry_out(&mut self, effect: Effect) -> Option<Event> {
+    async fn apply_effect(&mut self, effect: Effect) -> Option<Event> {
         match effect {
             Effect::OpenSession(prefer) => self.open(prefer),
             Effect::CloseSession => self.close(),
-            Effect::ProbeControllers => self.look(),
-            Effect::Register => self.say(Says::Register(self.registration())).await,
+            Effect::ProbeControllers => self.probe_controllers(),
+            Effect::Register => self.send(Says::Register(self.build_registration())).await,
             Effect::Heartbeat(heartbeat) if heartbeat.desired_state == DesiredState::ShutDown => {
-                let led = self.node.partitions.led();
+                let led = self.node.partitions.leader_count();
                 info!(led, "waiting to be let go");
-                self.say(Says::Heartbeat(self.words_of(&heartbeat))).await;
+                self.send(Says::Heartbeat(self.build_heartbeat(&heartbeat))).await;
             }
-            Effect::Heartbeat(heartbeat) => self.say(Says::Heartbeat(self.words_of(&heartbeat))).await,
+            Effect::Heartbeat(heartbeat) => {
+                self.send(Says::Heartbeat(self.build_heartbeat(&heartbeat))).await
+            }
             // The lanes open and recover their logs with the first image; only then is anything applied.
             Effect::RecoverLogs => return Some(Event::LogsRecovered),
-            Effect::Serve => self.lives(Life::Serving),
+            Effect::Serve => self.set_status(LifecycleStatus::Serving),
             Effect::Fenced(Fencing::Fenced) => {
                 self.node.metrics.fenced.inc();
                 warn!("fenced by the controller");
@@ -209,31 +212,31 @@ impl Session {
                 }
             }
             Effect::Goodbye => {
-                self.say(Says::Goodbye(v1::Goodbye {})).await;
-                self.part().await;
+                self.send(Says::Goodbye(v1::Goodbye {})).await;
+                self.close_gracefully().await;
             }
-            Effect::Stop(cause) => self.lives(Life::Ended(cause)),
+            Effect::Stop(cause) => self.set_status(LifecycleStatus::Stopped(cause)),
         }
         None
     }
 
-    fn lives(&self, life: Life) {
-        self.life.send_replace(life);
+    fn set_status(&self, status: LifecycleStatus) {
+        self.status.send_replace(status);
     }
 
-    async fn say(&self, says: Says) {
+    async fn send(&self, message: Says) {
         if let Some(stream) = &self.stream {
             // A stream that is gone is noticed by its reader.
-            let _ = stream.words.send(v1::BrokerSays { says: Some(says) }).await;
+            let _ = stream.outbound.send(v1::BrokerSays { says: Some(message) }).await;
         }
     }
 
-    fn look(&self) {
+    fn probe_controllers(&self) {
         let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
         tokio::spawn(async move {
-            let presence = node.controllers.presence().await;
+            let probe_result = node.controllers.probe().await;
             // The session has ended where nobody listens any more.
-            let _ = sender.send(Incoming::Looked(presence));
+            let _ = sender.send(Incoming::Probed(probe_result));
         });
     }
 
@@ -244,11 +247,11 @@ impl Session {
     }
 
     /// Lets the last word out: the stream ends when the controller has taken it.
-    async fn part(&mut self) {
-        if let Some(Stream { words, reader }) = self.stream.take() {
-            drop(words);
+    async fn close_gracefully(&mut self) {
+        if let Some(SessionStream { outbound, reader }) = self.stream.take() {
+            drop(outbound);
             // A controller that hangs is not waited for.
-            let _ = tokio::time::timeout(GOODBYE_MAX, reader).await;
+            let _ = tokio::time::timeout(GOODBYE_TIMEOUT, reader).await;
         }
     }
 
@@ -256,29 +259,29 @@ impl Session {
         self.close();
         self.streams_opened += 1;
         let number = self.streams_opened;
-        let (words, says) = channel(WORDS);
+        let (outbound, message) = channel(SEND_QUEUE_CAPACITY);
         let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
         let reader = tokio::spawn(async move {
-            let address = node.controllers.for_session(prefer);
-            if let Err(status) = converse(&node, &address, number, says, &sender).await {
+            let address = node.controllers.session_address(prefer);
+            if let Err(status) = run_stream(&node, &address, number, message, &sender).await {
                 debug!(%address, %status, "session ended");
                 node.controllers
-                    .unanswered(&address, &super::why(&status), node.now());
+                    .record_unreachable(&address, &super::describe_status(&status), node.now());
             }
-            node.controllers.unlearn(&address, None);
+            node.controllers.forget_active(&address, None);
             let _ = sender.send(Incoming::Stream(number, Event::SessionClosed));
         });
-        self.stream = Some(Stream { words, reader });
+        self.stream = Some(SessionStream { outbound, reader });
     }
 
-    fn registration(&self) -> v1::Register {
+    fn build_registration(&self) -> v1::Register {
         let endpoint = |endpoint: &metadata::record::Endpoint| v1::BrokerEndpoint {
             listener: endpoint.listener.clone(),
             host: endpoint.host.clone(),
             port: u32::from(endpoint.port),
             security: 0,
         };
-        let found = self.node.dirs.clean_stop();
+        let clean_shutdown = self.node.dirs.clean_shutdown_marker();
         v1::Register {
             broker: self.node.id.0,
             cluster_id: self.node.known_cluster_id(),
@@ -287,32 +290,32 @@ impl Session {
             features: millrace_proto::convert::supported_features(),
             rack: self.node.settings.rack.clone(),
             directories: self.node.dirs.ids().iter().map(ToString::to_string).collect(),
-            previous_epoch: found.as_ref().map(|stop| stop.epoch.0),
-            unserved: found
+            previous_epoch: clean_shutdown.as_ref().map(|stop| stop.epoch.0),
+            unserved: clean_shutdown
                 .iter()
                 .flat_map(|stop| &stop.unserved)
                 .map(ToString::to_string)
                 .collect(),
-            followed: followed_by(&self.node),
+            followed: followed_lineage(&self.node),
         }
     }
 
-    fn words_of(&self, heartbeat: &BrokerHeartbeat) -> v1::Heartbeat {
+    fn build_heartbeat(&self, heartbeat: &BrokerHeartbeat) -> v1::Heartbeat {
         let (node, image) = (&self.node, &self.node.published.load().image);
         let texts = |ids: Vec<DirectoryId>| v1::Directories {
             ids: ids.iter().map(ToString::to_string).collect(),
         };
         // One that is not ready may look at an old image, and asks a hundred times a second.
         let is_ready = heartbeat.desired_state != DesiredState::StayFenced;
-        let wanted = is_ready.then(|| log_reports::partitions_to_report(image, node.id));
-        let logs = wanted
+        let requested = is_ready.then(|| log_reports::partitions_to_report(image, node.id));
+        let logs = requested
             .into_iter()
             .flatten()
-            .filter_map(|id| Some((id, node.partitions.get(id)?.report()).into()));
+            .filter_map(|id| Some((id, node.partitions.get(id)?.log_report()).into()));
         v1::Heartbeat {
-            cordoned: is_ready.then(|| texts(node.cordoned_untold(image))),
+            cordoned: is_ready.then(|| texts(node.cordoned_dirs_to_report(image))),
             logs: logs.collect(),
-            testimony: self.testimony.iter().copied().map(Into::into).collect(),
+            testimony: self.witness_reports.iter().copied().map(Into::into).collect(),
             broker: self.node.id.0,
             epoch: heartbeat.epoch.0,
             applied_end: heartbeat.applied_end.map_or(-1, |offset| offset.0),
@@ -332,71 +335,73 @@ impl Session {
     }
 }
 
-async fn converse(
+async fn run_stream(
     node: &Node,
     address: &str,
     number: u64,
-    says: tokio::sync::mpsc::Receiver<v1::BrokerSays>,
+    outbound_rx: tokio::sync::mpsc::Receiver<v1::BrokerSays>,
     sender: &UnboundedSender<Incoming>,
 ) -> Result<(), tonic::Status> {
     let channel = node.controllers.channel(address);
     let mut client = SessionClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-    let mut answers = client.open(ReceiverStream::new(says)).await?.into_inner();
-    let tell = |event| {
+    let mut responses = client.open(ReceiverStream::new(outbound_rx)).await?.into_inner();
+    let emit = |event| {
         sender
             .send(Incoming::Stream(number, event))
             .map_err(|_| tonic::Status::cancelled("stopping"))
     };
-    tell(Event::SessionOpened)?;
-    while let Some(answer) = answers.message().await? {
-        let Some(said) = answer.said() else { continue };
-        tell(heard(node, address, said))?;
+    emit(Event::SessionOpened)?;
+    while let Some(response) = responses.message().await? {
+        let Some(message) = response.into_message() else {
+            continue;
+        };
+        emit(convert_response(node, address, message))?;
     }
     Ok(())
 }
 
 /// The one word that an answer carries.
-trait Said {
-    fn said(self) -> Option<controller_says::Says>;
+trait SessionMessage {
+    fn into_message(self) -> Option<controller_says::Says>;
 }
 
-impl Said for v1::ControllerSays {
-    fn said(self) -> Option<controller_says::Says> {
+impl SessionMessage for v1::ControllerSays {
+    fn into_message(self) -> Option<controller_says::Says> {
         self.says
     }
 }
 
-fn heard(node: &Node, address: &str, said: controller_says::Says) -> Event {
+fn convert_response(node: &Node, address: &str, message: controller_says::Says) -> Event {
     use controller_says::Says as Answer;
-    match said {
+    match message {
         Answer::Registered(registered) => {
-            node.controllers.answered();
+            node.controllers.record_reachable();
             Event::Registered(BrokerEpoch(registered.epoch))
         }
         Answer::Heartbeat(reply) => {
-            node.controllers.answered();
+            node.controllers.record_reachable();
             let timeout = node.settings.session_timeout;
-            node.health.answered(node.clock.now(), timeout);
+            node.health.record_controller_response(node.clock.now(), timeout);
             Event::HeartbeatResponse(HeartbeatResult {
                 is_caught_up: reply.is_caught_up,
                 is_fenced: reply.is_fenced,
                 should_shut_down: reply.should_shut_down,
             })
         }
-        Answer::Refused(refusal) => Event::Rejected(refused(node, address, &refusal)),
+        Answer::Refused(refusal) => Event::Rejected(convert_refusal(node, address, &refusal)),
         Answer::Moved(moved) => {
-            node.controllers.unlearn(address, moved.active.as_ref());
+            node.controllers.forget_active(address, moved.active.as_ref());
             Event::ControllerMoved(moved.active.map(|active| ControllerId(active.id)))
         }
     }
 }
 
-fn refused(node: &Node, address: &str, refusal: &v1::Refusal) -> LifecycleRefusal {
+fn convert_refusal(node: &Node, address: &str, refusal: &v1::Refusal) -> LifecycleRefusal {
     match refusal.kind() {
         RefusalKind::NotActive => {
-            node.controllers.unlearn(address, refusal.active.as_ref());
-            let why = "it is not the active controller";
-            node.controllers.unanswered(address, why, node.now());
+            node.controllers.forget_active(address, refusal.active.as_ref());
+            let reason = "it is not the active controller";
+            node.controllers.record_unreachable(address, reason, node.now());
             LifecycleRefusal::NotActive {
                 active: refusal.active.as_ref().map(|active| ControllerId(active.id)),
             }
@@ -409,7 +414,8 @@ fn refused(node: &Node, address: &str, refusal: &v1::Refusal) -> LifecycleRefusa
             LifecycleRefusal::DuplicateRegistration
         }
         RefusalKind::Unavailable => {
-            node.controllers.unanswered(address, &refusal.message, node.now());
+            node.controllers
+                .record_unreachable(address, &refusal.message, node.now());
             LifecycleRefusal::Unexpected
         }
         RefusalKind::InconsistentClusterId

@@ -10,7 +10,7 @@ use ids::Moment;
 use observe::log_limiter::{LogInterval, LogLimiter};
 
 /// A controller that fails over, or starts a little later than its brokers, is nothing to be told of.
-const TOLD_AFTER: Duration = Duration::from_secs(2);
+const FIRST_WARNING_DELAY: Duration = Duration::from_secs(2);
 const INTERVAL: LogInterval = LogInterval {
     first: Duration::from_secs(10),
     max: Duration::from_mins(5),
@@ -18,12 +18,12 @@ const INTERVAL: LogInterval = LogInterval {
 
 /// Whether controllers answer.
 #[derive(Debug, Default)]
-pub enum Silence {
+pub enum UnreachableTracker {
     /// As far as is known.
     #[default]
-    None,
+    Reachable,
     /// Nobody did since then.
-    Since {
+    Unreachable {
         /// The first time that nobody did.
         since: Moment,
         /// Why not, by address.
@@ -35,24 +35,29 @@ pub enum Silence {
 
 /// What is to be told.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Untold {
+pub struct UnreachableReport {
     /// Whom, and why they did not answer.
     pub tried: String,
     /// How long it has been so.
-    pub lasts: Duration,
+    pub duration: Duration,
 }
 
-impl Silence {
+impl UnreachableTracker {
     /// This one did not answer, or is of no use.
-    pub fn goes_on(&mut self, address: &str, why: String, now: Moment) -> Option<Untold> {
-        if let Silence::None = self {
-            *self = Silence::Since {
+    pub fn record_failure(
+        &mut self,
+        address: &str,
+        reason: String,
+        now: Moment,
+    ) -> Option<UnreachableReport> {
+        if let UnreachableTracker::Reachable = self {
+            *self = UnreachableTracker::Unreachable {
                 since: now,
                 tried: BTreeMap::new(),
-                limiter: LogLimiter::new(now.after(TOLD_AFTER), INTERVAL),
+                limiter: LogLimiter::new(now.after(FIRST_WARNING_DELAY), INTERVAL),
             };
         }
-        let Silence::Since {
+        let UnreachableTracker::Unreachable {
             since,
             tried,
             limiter,
@@ -60,25 +65,25 @@ impl Silence {
         else {
             return None;
         };
-        tried.insert(address.to_owned(), why);
+        tried.insert(address.to_owned(), reason);
         limiter.record(now)?;
-        let said: Vec<String> = tried
+        let failures: Vec<String> = tried
             .iter()
-            .map(|(address, why)| format!("{address}: {why}"))
+            .map(|(address, reason)| format!("{address}: {reason}"))
             .collect();
         // Names may be other ones the next time.
         tried.clear();
-        Some(Untold {
-            tried: said.join("; "),
-            lasts: now.since(*since),
+        Some(UnreachableReport {
+            tried: failures.join("; "),
+            duration: now.since(*since),
         })
     }
 
     /// One answers. Returns whether it was told that none did.
-    pub fn ends(&mut self) -> bool {
+    pub fn reset(&mut self) -> bool {
         match std::mem::take(self) {
-            Silence::None => false,
-            Silence::Since { limiter, .. } => limiter.has_logged(),
+            UnreachableTracker::Reachable => false,
+            UnreachableTracker::Unreachable { limiter, .. } => limiter.has_logged(),
         }
     }
 }
@@ -94,42 +99,45 @@ mod tests {
     /// A broker that reached no controller said nothing at all.
     #[test]
     fn a_silence_is_told_when_it_has_lasted_then_ever_more_rarely_and_when_it_is_over() {
-        let mut silence = Silence::default();
-        let told: Vec<u64> = (0..1_000)
+        let mut tracker = UnreachableTracker::default();
+        let report: Vec<u64> = (0..1_000)
             .filter(|second| {
                 let address = format!("c:{}", second % 2);
-                silence
-                    .goes_on(&address, "refused".to_owned(), at(*second))
+                tracker
+                    .record_failure(&address, "refused".to_owned(), at(*second))
                     .is_some()
             })
             .collect();
-        assert_eq!(told, [2, 12, 32, 72, 152, 312, 612, 912]);
-        assert!(silence.ends());
-        assert!(!silence.ends());
+        assert_eq!(report, [2, 12, 32, 72, 152, 312, 612, 912]);
+        assert!(tracker.reset());
+        assert!(!tracker.reset());
     }
 
     #[test]
     fn whom_it_tried_and_why_is_told() {
-        let mut silence = Silence::default();
-        assert_eq!(silence.goes_on("c:2", "refused".to_owned(), at(0)), None);
-        let told = silence.goes_on("c:1", "no such name".to_owned(), at(3));
-        let expected = Untold {
+        let mut tracker = UnreachableTracker::default();
+        assert_eq!(tracker.record_failure("c:2", "refused".to_owned(), at(0)), None);
+        let report = tracker.record_failure("c:1", "no such name".to_owned(), at(3));
+        let expected = UnreachableReport {
             tried: "c:1: no such name; c:2: refused".to_owned(),
-            lasts: Duration::from_secs(3),
+            duration: Duration::from_secs(3),
         };
-        assert_eq!(told, Some(expected));
+        assert_eq!(report, Some(expected));
     }
 
     #[test]
     fn a_failover_is_not_told() {
-        let mut silence = Silence::default();
+        let mut tracker = UnreachableTracker::default();
         for second in [0, 10, 20] {
-            assert_eq!(silence.goes_on("c:1", "closed".to_owned(), at(second)), None);
             assert_eq!(
-                silence.goes_on("c:2", "not active".to_owned(), at(second + 1)),
+                tracker.record_failure("c:1", "closed".to_owned(), at(second)),
                 None
             );
-            assert!(!silence.ends());
+            assert_eq!(
+                tracker.record_failure("c:2", "not active".to_owned(), at(second + 1)),
+                None
+            );
+            assert!(!tracker.reset());
         }
     }
 }

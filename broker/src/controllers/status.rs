@@ -8,11 +8,11 @@ use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::{StatusReply, StatusRequest};
 use tracing::debug;
 
-use super::Controllers;
-use super::admin::OutOfTime;
+use super::ControllerClient;
+use super::admin::ControllerTimeout;
 
 /// How long the active controller is looked for.
-const TIME: Duration = Duration::from_secs(30);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// One attempt may take this long.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Between two attempts.
@@ -21,29 +21,29 @@ const BACKOFF: Duration = Duration::from_millis(30);
 /// Asks the controllers until one answers that is active.
 ///
 /// # Errors
-/// [`OutOfTime`] when none was in half a minute.
-pub async fn of_the_active(controllers: &Controllers) -> Result<StatusReply, OutOfTime> {
-    tokio::time::timeout(TIME, until_found(controllers))
+/// [`ControllerTimeout`] when none was in half a minute.
+pub async fn query_active(controllers: &ControllerClient) -> Result<StatusReply, ControllerTimeout> {
+    tokio::time::timeout(DISCOVERY_TIMEOUT, find_active(controllers))
         .await
-        .map_err(|_| OutOfTime)
+        .map_err(|_| ControllerTimeout)
 }
 
-async fn until_found(controllers: &Controllers) -> StatusReply {
+async fn find_active(controllers: &ControllerClient) -> StatusReply {
     loop {
         let address = controllers.candidate();
         match attempt(controllers, &address).await {
             Ok(reply) if reply.active => return reply,
-            Ok(reply) => controllers.unlearn(&address, reply.leader.as_ref()),
+            Ok(reply) => controllers.forget_active(&address, reply.leader.as_ref()),
             Err(status) => {
                 debug!(%address, %status, "a controller did not answer");
-                controllers.unlearn(&address, None);
+                controllers.forget_active(&address, None);
             }
         }
         tokio::time::sleep(BACKOFF).await;
     }
 }
 
-async fn attempt(controllers: &Controllers, address: &str) -> Result<StatusReply, tonic::Status> {
+async fn attempt(controllers: &ControllerClient, address: &str) -> Result<StatusReply, tonic::Status> {
     let channel = controllers.channel(address);
     let mut client = MetadataClient::new(channel);
     tokio::time::timeout(ATTEMPT_TIMEOUT, client.status(StatusRequest {}))

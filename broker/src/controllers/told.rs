@@ -7,7 +7,7 @@ use metadata::testimony::WitnessReport;
 
 /// What the node tells its session.
 #[derive(Clone, Debug)]
-pub enum Told {
+pub enum LifecycleInput {
     /// Every lane has applied the metadata below this.
     Applied(MetadataOffset),
     /// A log directory failed.
@@ -15,16 +15,16 @@ pub enum Told {
     /// These log directories, and no others, have no room.
     DirectoriesFull(BTreeSet<DirectoryId>),
     /// Every log directory failed.
-    EveryDirectoryFailed,
+    AllDirectoriesFailed,
     /// Another controller is active now.
-    OtherIsActive(ControllerId),
+    ActiveChanged(ControllerId),
     /// What heartbeats are to say of other brokers.
-    Testimony {
+    WitnessReports {
         /// All of it.
-        testimony: Vec<WitnessReport>,
+        witness_reports: Vec<WitnessReport>,
         /// The next one is to go at once.
         is_urgent: bool,
     },
     /// The process is asked to stop.
-    ShutdownAsked,
+    ShutdownRequested,
 }

@@ -17,30 +17,30 @@ use crate::convert;
 const BATCH_BYTES: usize = 256 << 10;
 
 /// A batch of whole writes.
-pub struct Built {
+pub struct PendingBatch {
     pub batch: Batch,
     pub transaction: Option<TxnAppend>,
     pub writes: Vec<WriteId>,
 }
 
 /// Collects the writes of one post.
-pub struct Batches {
+pub struct BatchAccumulator {
     codec: Codec,
     wall_ms: i64,
     /// What further records may join.
     open: Option<(BatchBuilder, Vec<WriteId>)>,
-    done: Vec<Built>,
+    completed: Vec<PendingBatch>,
 }
 
-type Encoded = Vec<(Bytes, Option<Bytes>)>;
+type EncodedRecords = Vec<(Bytes, Option<Bytes>)>;
 
-impl Batches {
-    pub fn new(codec: Codec, wall_ms: i64) -> Batches {
-        Batches {
+impl BatchAccumulator {
+    pub fn new(codec: Codec, wall_ms: i64) -> BatchAccumulator {
+        BatchAccumulator {
             codec,
             wall_ms,
             open: None,
-            done: Vec::new(),
+            completed: Vec::new(),
         }
     }
 
@@ -48,29 +48,32 @@ impl Batches {
     ///
     /// # Errors
     /// When a text is too long for its field. The write is left out then.
-    pub fn add(&mut self, write: WriteId, entry: &WriteEntry) -> Result<(), EncodeError> {
+    pub fn push(&mut self, write: WriteId, entry: &WriteEntry) -> Result<(), EncodeError> {
         let (batch, transaction) = match entry {
             WriteEntry::Records(records) => {
-                self.join(write, &encode(records)?);
+                self.append_to_open(write, &encode(records)?);
                 return Ok(());
             }
-            WriteEntry::TxnOffsets(staging, records) => {
+            WriteEntry::TxnOffsets(txn_commit, records) => {
                 let producer = ProducerState {
-                    id: staging.producer.id.0,
-                    epoch: staging.producer.epoch,
+                    id: txn_commit.producer.id.0,
+                    epoch: txn_commit.producer.epoch,
                     base_sequence: 0,
                 };
                 let mut builder = BatchBuilder::new(self.codec).producer(producer).transactional();
                 append(&mut builder, self.wall_ms, &encode(records)?);
-                (built(builder), staging.guard.map(convert::guarded))
+                (
+                    build_batch(builder),
+                    txn_commit.guard.map(convert::verified_records),
+                )
             }
             WriteEntry::Marker(marker) => {
-                let (batch, part) = convert::marker_to_log(*marker, self.wall_ms);
+                let (batch, part) = convert::marker_batch(*marker, self.wall_ms);
                 (batch, Some(part))
             }
         };
         self.close();
-        self.done.push(Built {
+        self.completed.push(PendingBatch {
             batch,
             transaction,
             writes: vec![write],
@@ -78,12 +81,12 @@ impl Batches {
         Ok(())
     }
 
-    pub fn finish(mut self) -> Vec<Built> {
+    pub fn finish(mut self) -> Vec<PendingBatch> {
         self.close();
-        self.done
+        self.completed
     }
 
-    fn join(&mut self, write: WriteId, records: &Encoded) {
+    fn append_to_open(&mut self, write: WriteId, records: &EncodedRecords) {
         let sizes = records
             .iter()
             .map(|(key, value)| key.len() + value.as_ref().map_or(0, Bytes::len));
@@ -107,24 +110,25 @@ impl Batches {
     }
 
     fn close(&mut self) {
-        self.done.extend(self.open.take().map(|(builder, writes)| Built {
-            batch: built(builder),
-            transaction: None,
-            writes,
-        }));
+        self.completed
+            .extend(self.open.take().map(|(builder, writes)| PendingBatch {
+                batch: build_batch(builder),
+                transaction: None,
+                writes,
+            }));
     }
 }
 
-fn encode(records: &[Record]) -> Result<Encoded, EncodeError> {
+fn encode(records: &[Record]) -> Result<EncodedRecords, EncodeError> {
     records.iter().map(codec::encode).collect()
 }
 
-fn append(builder: &mut BatchBuilder, wall_ms: i64, records: &Encoded) {
+fn append(builder: &mut BatchBuilder, wall_ms: i64, records: &EncodedRecords) {
     for (key, value) in records {
         builder.append(wall_ms, Some(key), value.as_deref(), &[]);
     }
 }
 
-fn built(builder: BatchBuilder) -> Batch {
+fn build_batch(builder: BatchBuilder) -> Batch {
     Batch::parse(&builder.build()).expect("a batch that was just built is whole")
 }

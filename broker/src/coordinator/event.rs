@@ -13,74 +13,76 @@ use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::image::Image;
 use tokio::sync::oneshot;
 
-use crate::storage::hosted::Hosted;
+use crate::storage::hosted::PartitionHandle;
 
 /// What the shards of one kind on this broker answer, and whether that is all of them.
 #[derive(Debug, Default)]
-pub struct Listing {
+pub struct ShardListing {
     /// Of each that serves.
     pub replies: Vec<Reply>,
     /// Why one does not.
-    pub unanswered: Option<CoordinatorUnavailable>,
+    pub unavailable: Option<CoordinatorUnavailable>,
 }
 
 /// What a post needs of the rest of its broker. None of it waits.
-pub trait Surroundings: Send + Sync {
+pub trait CoordinatorServices: Send + Sync {
     /// The newest image.
     fn image(&self) -> Arc<Image>;
     /// An id that no producer has had, if one is at hand.
-    fn producer_id(&self) -> Option<ProducerId>;
+    fn next_producer_id(&self) -> Option<ProducerId>;
     /// Has markers written.
-    fn mark(&self, marking: MarkerRequest, back: WayBack);
+    fn send_markers(&self, marker_request: MarkerRequest, coordinator_handle: CoordinatorHandle);
 }
 
 /// The way back to one post.
 #[derive(Clone, Debug)]
-pub struct WayBack {
+pub struct CoordinatorHandle {
     pub(super) lane: Sender<Event>,
-    pub(super) place: PartitionId,
-    pub(super) under: LeaderEpoch,
+    pub(super) partition: PartitionId,
+    pub(super) leader_epoch: LeaderEpoch,
 }
 
-impl WayBack {
+impl CoordinatorHandle {
     /// Tells what became of markers.
-    pub fn marked(&self, marked: MarkerResult) {
-        self.tell(Report::Marked(marked));
+    pub fn on_markers_written(&self, marker_result: MarkerResult) {
+        self.report(CoordinatorReport::MarkersWritten(marker_result));
     }
 
-    pub(super) fn tell(&self, report: Report) {
+    pub(super) fn report(&self, report: CoordinatorReport) {
         // A lane ends only with the process.
-        let _ = self.lane.send(Event::Report(self.place, self.under, report));
+        let _ = self
+            .lane
+            .send(Event::Report(self.partition, self.leader_epoch, report));
     }
 }
 
 /// Something for a lane to do.
 pub enum Event {
-    Ask {
-        place: PartitionId,
+    Request {
+        partition: PartitionId,
         request: Request,
-        answer: oneshot::Sender<Result<Reply, CoordinatorUnavailable>>,
+        reply_tx: oneshot::Sender<Result<Reply, CoordinatorUnavailable>>,
     },
-    List(CoordinatorType, oneshot::Sender<Listing>),
+    List(CoordinatorType, oneshot::Sender<ShardListing>),
     /// This broker leads the partition from now on; these topics there are.
-    Lead {
+    Elected {
         kind: CoordinatorType,
-        under: LeaderEpoch,
-        hosted: Arc<Hosted>,
+        leader_epoch: LeaderEpoch,
+        handle: Arc<PartitionHandle>,
         image: Arc<Image>,
-        around: Arc<dyn Surroundings>,
+        services: Arc<dyn CoordinatorServices>,
     },
     /// It does not any longer.
-    Leave(PartitionId),
+    Resigned(PartitionId),
     /// For the post of this leadership, and no other.
-    Report(PartitionId, LeaderEpoch, Report),
+    Report(PartitionId, LeaderEpoch, CoordinatorReport),
     TopicsDeleted(Arc<BTreeSet<TopicId>>),
 }
 
 /// What became of something that a post had done.
-pub enum Report {
+pub enum CoordinatorReport {
     /// What its log adds up to; nothing where it cannot be read.
     Loaded(Option<Shard>),
     Written(Vec<WriteId>, WriteOutcome),
-    Marked(MarkerResult),
+    MarkersWritten(MarkerResult),
 }

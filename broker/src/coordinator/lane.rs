@@ -20,13 +20,13 @@ use tokio::runtime::Handle;
 use tracing::{info, warn};
 use wire::codec::Codec;
 
-use super::event::{Event, Listing, Surroundings, WayBack};
-use super::load::{self, Plan};
+use super::event::{CoordinatorHandle, CoordinatorServices, Event, ShardListing};
+use super::load::{self, LoadOptions};
 use super::settings;
-use super::slot::Slot;
+use super::slot::CoordinatorRuntime;
 use crate::essential;
 use crate::metrics::BrokerMetrics;
-use crate::storage::hosted::Hosted;
+use crate::storage::hosted::PartitionHandle;
 
 /// Longest pause between two looks at the time.
 const TICK: Duration = Duration::from_millis(500);
@@ -50,15 +50,15 @@ pub fn start(
             .ok()
             .and_then(Codec::from_id)
             .unwrap_or(Codec::None),
-        patience: config.millis("offsets.commit.timeout.ms"),
-        myself: sender.clone(),
-        slots: BTreeMap::new(),
+        commit_timeout: config.millis("offsets.commit.timeout.ms"),
+        sender: sender.clone(),
+        runtimes: BTreeMap::new(),
         next_reply: 0,
     };
     let runtime = Handle::current();
-    essential::thread(format!("coordinator-{index}"), "coordinator", move || {
+    essential::spawn_thread(format!("coordinator-{index}"), "coordinator", move || {
         // What waits is left to tasks of the runtime.
-        let _inside = runtime.enter();
+        let _guard = runtime.enter();
         lane.run(&events)
     })?;
     Ok(sender)
@@ -68,9 +68,9 @@ struct Lane {
     config: Arc<NodeConfig>,
     metrics: Arc<BrokerMetrics>,
     offsets_codec: Codec,
-    patience: Duration,
-    myself: Sender<Event>,
-    slots: BTreeMap<PartitionId, Slot>,
+    commit_timeout: Duration,
+    sender: Sender<Event>,
+    runtimes: BTreeMap<PartitionId, CoordinatorRuntime>,
     next_reply: u64,
 }
 
@@ -82,22 +82,22 @@ impl Lane {
             let mut is_drained = true;
             match events.recv_timeout(pause) {
                 Ok(event) => {
-                    self.excuse(before.after(pause));
-                    self.take(event);
-                    let mut taken = 0;
+                    self.compensate_pause(before.after(pause));
+                    self.handle_event(event);
+                    let mut count = 0;
                     for event in events.try_iter().take(BATCH_MAX) {
-                        self.take(event);
-                        taken += 1;
+                        self.handle_event(event);
+                        count += 1;
                     }
-                    is_drained = taken < BATCH_MAX;
+                    is_drained = count < BATCH_MAX;
                 }
-                Err(RecvTimeoutError::Timeout) => self.excuse(before.after(pause)),
+                Err(RecvTimeoutError::Timeout) => self.compensate_pause(before.after(pause)),
                 Err(RecvTimeoutError::Disconnected) => return,
             }
             if is_drained {
                 self.tick();
             }
-            self.send_off();
+            self.flush();
         }
     }
 
@@ -105,7 +105,7 @@ impl Lane {
         self.metrics.clock.now()
     }
 
-    fn stamp(&self) -> Now {
+    fn timestamps(&self) -> Now {
         Now {
             now: self.now(),
             wall_ms: self.metrics.clock.wall().0,
@@ -113,7 +113,7 @@ impl Lane {
     }
 
     /// When this thread should have gone on is long ago: the process, or the machine, stood still.
-    fn excuse(&mut self, expected: Moment) {
+    fn compensate_pause(&mut self, expected: Moment) {
         let Some(late) = coordinator::detect_pause(expected, self.now()) else {
             return;
         };
@@ -122,67 +122,70 @@ impl Lane {
             late_ms,
             "the group coordinator stood still; sessions are prolonged"
         );
-        self.slots
+        self.runtimes
             .values_mut()
-            .for_each(|slot| slot.post.postpone_timers(late));
+            .for_each(|runtime| runtime.context.postpone_timers(late));
     }
 
     fn next_tick(&self) -> Option<Moment> {
-        self.slots.values().filter_map(|slot| slot.post.next_tick()).min()
+        self.runtimes
+            .values()
+            .filter_map(|runtime| runtime.context.next_tick())
+            .min()
     }
 
     fn tick(&mut self) {
-        let at = self.stamp();
-        self.slots.values_mut().for_each(|slot| slot.tick(at));
+        let now = self.timestamps();
+        self.runtimes.values_mut().for_each(|runtime| runtime.tick(now));
     }
 
-    fn take(&mut self, event: Event) {
-        let at = self.stamp();
+    fn handle_event(&mut self, event: Event) {
+        let now = self.timestamps();
         match event {
-            Event::Ask {
-                place,
+            Event::Request {
+                partition: partition_id,
                 request,
-                answer,
+                reply_tx,
             } => {
                 self.next_reply += 1;
-                match self.slots.get_mut(&place) {
-                    Some(slot) => slot.ask(at, ReplyId(self.next_reply), request, answer),
+                match self.runtimes.get_mut(&partition_id) {
+                    Some(runtime) => runtime.handle_request(now, ReplyId(self.next_reply), request, reply_tx),
                     // Whoever asked may have gone.
-                    None => drop(answer.send(Err(CoordinatorUnavailable::NotCoordinator))),
+                    None => drop(reply_tx.send(Err(CoordinatorUnavailable::NotCoordinator))),
                 }
             }
-            Event::List(kind, answer) => drop(answer.send(self.list(at, kind))),
-            Event::Lead {
+            Event::List(kind, reply_tx) => drop(reply_tx.send(self.list(now, kind))),
+            Event::Elected {
                 kind,
-                under,
-                hosted,
+                leader_epoch,
+                handle,
                 image,
-                around,
-            } => self.lead(kind, under, hosted, image, around),
-            Event::Leave(place) => {
-                if let Some(slot) = self.slots.remove(&place) {
-                    info!(partition = %slot.hosted.name, epoch = slot.post.leader_epoch().0, "{} coordinator unloaded", slot.kind.label());
+                services,
+            } => self.on_elected(kind, leader_epoch, handle, image, services),
+            Event::Resigned(partition_id) => {
+                if let Some(runtime) = self.runtimes.remove(&partition_id) {
+                    info!(partition = %runtime.handle.name, epoch = runtime.context.leader_epoch().0, "{} coordinator unloaded", runtime.kind.label());
                 }
             }
-            Event::Report(place, under, report) => {
-                if let Some(slot) = self
-                    .slots
-                    .get_mut(&place)
-                    .filter(|slot| slot.post.leader_epoch() == under)
+            Event::Report(partition_id, leader_epoch, report) => {
+                if let Some(runtime) = self
+                    .runtimes
+                    .get_mut(&partition_id)
+                    .filter(|runtime| runtime.context.leader_epoch() == leader_epoch)
                 {
-                    slot.take(at, report);
+                    runtime.handle_report(now, report);
                 }
             }
-            Event::TopicsDeleted(gone) => {
-                for slot in self.slots.values_mut() {
-                    let effects = slot.post.on_topics_deleted(&gone, at);
-                    slot.carry_out(effects);
+            Event::TopicsDeleted(deleted) => {
+                for runtime in self.runtimes.values_mut() {
+                    let effects = runtime.context.on_topics_deleted(&deleted, now);
+                    runtime.apply_effects(effects);
                 }
             }
         }
     }
 
-    fn list(&mut self, at: Now, kind: CoordinatorType) -> Listing {
+    fn list(&mut self, now: Now, kind: CoordinatorType) -> ShardListing {
         let request = match kind {
             CoordinatorType::Groups => Request::Group(group::Request::List),
             CoordinatorType::Transactions => Request::Transaction(transaction::Request::List),
@@ -191,58 +194,66 @@ impl Lane {
             Effect::Reply(_, reply) => Some(reply),
             _ => None,
         };
-        let mut listing = Listing::default();
-        for slot in self.slots.values_mut().filter(|slot| slot.kind == kind) {
+        let mut listing = ShardListing::default();
+        for runtime in self.runtimes.values_mut().filter(|runtime| runtime.kind == kind) {
             // Nobody else's question has this name.
-            match slot.post.handle_request(ReplyId(0), request.clone(), at) {
+            match runtime.context.handle_request(ReplyId(0), request.clone(), now) {
                 Ok(effects) => listing.replies.extend(effects.into_iter().filter_map(reply)),
-                Err(why) => listing.unanswered = Some(why),
+                Err(reason) => listing.unavailable = Some(reason),
             }
         }
         listing
     }
 
-    fn lead(
+    fn on_elected(
         &mut self,
         kind: CoordinatorType,
-        under: LeaderEpoch,
-        hosted: Arc<Hosted>,
+        leader_epoch: LeaderEpoch,
+        handle: Arc<PartitionHandle>,
         image: Arc<Image>,
-        around: Arc<dyn Surroundings>,
+        services: Arc<dyn CoordinatorServices>,
     ) {
-        let back = WayBack {
-            lane: self.myself.clone(),
-            place: hosted.id,
-            under,
+        let coordinator_handle = CoordinatorHandle {
+            lane: self.sender.clone(),
+            partition: handle.id,
+            leader_epoch,
         };
-        let plan = Plan {
+        let options = LoadOptions {
             kind,
-            settings: settings::of_shards(&self.config),
-            read_bytes: settings::load_bytes(&self.config, kind),
+            settings: settings::shard_settings(&self.config),
+            read_bytes: settings::load_buffer_size(&self.config, kind),
         };
-        tokio::spawn(load::run(Arc::clone(&hosted), plan, back.clone()));
+        tokio::spawn(load::run(
+            Arc::clone(&handle),
+            options,
+            coordinator_handle.clone(),
+        ));
         // The post of an earlier leadership knows nothing of what others wrote since.
-        let slot = Slot {
+        let runtime = CoordinatorRuntime {
             kind,
-            hosted,
-            post: CoordinatorContext::new(under, image),
-            around,
-            back,
+            handle,
+            context: CoordinatorContext::new(leader_epoch, image),
+            services,
+            coordinator: coordinator_handle,
             metrics: Arc::clone(&self.metrics),
-            waiting: HashMap::new(),
-            outgoing: Vec::new(),
+            pending_replies: HashMap::new(),
+            pending_writes: Vec::new(),
         };
-        self.slots.insert(slot.hosted.id, slot);
+        self.runtimes.insert(runtime.handle.id, runtime);
     }
 
     /// Sends off what was decided since: everything for one partition together.
-    fn send_off(&mut self) {
-        for slot in self.slots.values_mut().filter(|slot| !slot.outgoing.is_empty()) {
-            let codec = match slot.kind {
+    fn flush(&mut self) {
+        for runtime in self
+            .runtimes
+            .values_mut()
+            .filter(|runtime| !runtime.pending_writes.is_empty())
+        {
+            let codec = match runtime.kind {
                 CoordinatorType::Groups => self.offsets_codec,
                 CoordinatorType::Transactions => Codec::None,
             };
-            slot.send_off(codec, self.metrics.clock.wall().0, self.patience);
+            runtime.flush(codec, self.metrics.clock.wall().0, self.commit_timeout);
         }
     }
 }

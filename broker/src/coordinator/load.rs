@@ -17,16 +17,16 @@ use tracing::{debug, error, info, warn};
 use wire::batch::{Batch, Batches, EndTxnMarker};
 
 use super::codec;
-use super::event::{Report, WayBack};
+use super::event::{CoordinatorHandle, CoordinatorReport};
 use crate::convert;
-use crate::storage::hosted::Hosted;
+use crate::storage::hosted::PartitionHandle;
 
 /// What a compressed batch may unfold to. Only this coordinator and its like write here.
 const BATCH_BYTES_MAX: usize = 256 << 20;
 
 /// The log cannot be read as a coordinator's.
 #[derive(Debug, thiserror::Error)]
-enum Unreadable {
+enum LoadError {
     /// The disk, or the log's own structure.
     #[error(transparent)]
     Log(#[from] LogFault),
@@ -41,11 +41,11 @@ enum Unreadable {
 }
 
 /// Pause before a log is loaded for which something had run out.
-const LOADED_AGAIN_AFTER: Duration = Duration::from_millis(500);
+const LOAD_RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
 /// How to load.
 #[derive(Clone, Copy)]
-pub struct Plan {
+pub struct LoadOptions {
     /// What the log holds.
     pub kind: CoordinatorType,
     /// For the shard.
@@ -55,49 +55,49 @@ pub struct Plan {
 }
 
 /// Loads, waits until it is committed, and reports. Says nothing when the leadership has ended meanwhile.
-pub async fn run(hosted: Arc<Hosted>, plan: Plan, back: WayBack) {
-    let (under, word) = (back.under, plan.kind.label());
-    let mut is_told = false;
+pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator_handle: CoordinatorHandle) {
+    let (leader_epoch, kind_name) = (coordinator_handle.leader_epoch, options.kind.label());
+    let mut was_logged = false;
     let read = loop {
-        let reading = Arc::clone(&hosted);
-        match tokio::task::spawn_blocking(move || read(&reading.log, plan)).await {
-            Ok(Err(Unreadable::Log(fault))) if fault.is_retriable() => {
-                if !std::mem::replace(&mut is_told, true) {
-                    warn!(partition = %hosted.name, %fault, "this machine ran short: loading the {word}s is tried again");
+        let reader = Arc::clone(&handle);
+        match tokio::task::spawn_blocking(move || read(&reader.log, options)).await {
+            Ok(Err(LoadError::Log(fault))) if fault.is_retriable() => {
+                if !std::mem::replace(&mut was_logged, true) {
+                    warn!(partition = %handle.name, %fault, "this machine ran short: loading the {kind_name}s is tried again");
                 }
-                tokio::time::sleep(LOADED_AGAIN_AFTER).await;
+                tokio::time::sleep(LOAD_RETRY_BACKOFF).await;
             }
             read => break read,
         }
     };
     let loaded = match read {
         Ok(Ok((shard, end))) => {
-            if !committed_up_to(&hosted, under, end).await {
-                debug!(partition = %hosted.name, epoch = under.0, "no longer the leader; what was loaded is dropped");
+            if !wait_for_high_watermark(&handle, leader_epoch, end).await {
+                debug!(partition = %handle.name, epoch = leader_epoch.0, "no longer the leader; what was loaded is dropped");
                 return;
             }
-            let of = |kind| (plan.kind == kind).then(|| shard.count());
-            info!(partition = %hosted.name, epoch = under.0, groups = of(CoordinatorType::Groups), ids = of(CoordinatorType::Transactions),
-                log_end = end.0, "{word} coordinator loaded");
+            let count_for = |kind| (options.kind == kind).then(|| shard.count());
+            info!(partition = %handle.name, epoch = leader_epoch.0, groups = count_for(CoordinatorType::Groups), ids = count_for(CoordinatorType::Transactions),
+                log_end = end.0, "{kind_name} coordinator loaded");
             Some(shard)
         }
-        Ok(Err(why)) => {
-            error!(partition = %hosted.name, %why, "the {word}s of this partition cannot be loaded");
+        Ok(Err(reason)) => {
+            error!(partition = %handle.name, why = %reason, "the {kind_name}s of this partition cannot be loaded");
             None
         }
         // The runtime ends with the process.
         Err(_) => return,
     };
-    back.tell(Report::Loaded(loaded));
+    coordinator_handle.report(CoordinatorReport::Loaded(loaded));
 }
 
-fn read(log: &ReadView, plan: Plan) -> Result<(Shard, Offset), Unreadable> {
-    let mut shard = Shard::new(plan.kind, plan.settings);
+fn read(log: &ReadView, options: LoadOptions) -> Result<(Shard, Offset), LoadError> {
+    let mut shard = Shard::new(options.kind, options.settings);
     let bounds = log.bounds();
-    let end = coordinator::load_end_offset(convert::facts(bounds));
+    let end = coordinator::load_end_offset(convert::log_offsets(bounds));
     let mut next = bounds.log_start;
     while next < end {
-        let slice = log.read(next, end, plan.read_bytes, FirstBatch::Always);
+        let slice = log.read(next, end, options.read_bytes, FirstBatch::Always);
         let slice = match slice {
             Ok(Some(slice)) => slice,
             // Compaction has left nothing of the rest.
@@ -111,26 +111,32 @@ fn read(log: &ReadView, plan: Plan) -> Result<(Shard, Offset), Unreadable> {
             Err(ReadError::Fault(fault)) => return Err(fault.into()),
         };
         let before = next;
-        let unreadable = |why: String| Unreadable::Record { at: before.0, why };
-        let bytes = slice.read().map_err(|error| unreadable(error.to_string()))?;
+        let corrupt = |reason: String| LoadError::Record {
+            at: before.0,
+            why: reason,
+        };
+        let bytes = slice.read().map_err(|error| corrupt(error.to_string()))?;
         for batch in Batches::new(Bytes::from(bytes)) {
-            let batch = batch.map_err(|error| unreadable(error.to_string()))?;
-            replay(&mut shard, plan.kind, &batch, next)?;
+            let batch = batch.map_err(|error| corrupt(error.to_string()))?;
+            replay(&mut shard, options.kind, &batch, next)?;
             let last = batch.header.base_offset + i64::from(batch.header.last_offset_delta);
             next = Offset(last + 1).max(next);
         }
         if next == before {
-            return Err(unreadable("no whole batch".to_owned()));
+            return Err(corrupt("no whole batch".to_owned()));
         }
     }
     Ok((shard, end))
 }
 
-fn replay(shard: &mut Shard, kind: CoordinatorType, batch: &Batch, from: Offset) -> Result<(), Unreadable> {
-    let at = batch.header.base_offset;
-    let unreadable = |why: String| Unreadable::Record { at, why };
+fn replay(shard: &mut Shard, kind: CoordinatorType, batch: &Batch, from: Offset) -> Result<(), LoadError> {
+    let base_offset = batch.header.base_offset;
+    let corrupt = |reason: String| LoadError::Record {
+        at: base_offset,
+        why: reason,
+    };
     // The log is read as it lies: what the disk has damaged since must not count as somebody's offset.
-    batch.check().map_err(|error| unreadable(error.to_string()))?;
+    batch.check().map_err(|error| corrupt(error.to_string()))?;
     let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
     if let Some(marker) = EndTxnMarker::from_batch(batch) {
         shard.replay_marker(producer, TxnResult::from_committed(marker.committed));
@@ -141,39 +147,49 @@ fn replay(shard: &mut Shard, kind: CoordinatorType, batch: &Batch, from: Offset)
     }
     let mut records = batch
         .stream(BATCH_BYTES_MAX)
-        .map_err(|error| unreadable(error.to_string()))?;
+        .map_err(|error| corrupt(error.to_string()))?;
     while let Some(record) = records.next_record() {
-        let record = record.map_err(|error| unreadable(error.to_string()))?;
-        if at + i64::from(record.offset_delta) < from.0 {
+        let record = record.map_err(|error| corrupt(error.to_string()))?;
+        if base_offset + i64::from(record.offset_delta) < from.0 {
             continue;
         }
         let Some(key) = record.key else { continue };
         let value = record.value.map(Bytes::copy_from_slice);
         match codec::decode(kind, &Bytes::copy_from_slice(key), value) {
             Ok(Some(record)) => shard.replay(record, attributes.is_transactional().then_some(producer)),
-            Ok(None) => debug!(at, "a record of a kind that is not known here is skipped"),
-            Err(error) => return Err(unreadable(error.to_string())),
+            Ok(None) => debug!(
+                at = base_offset,
+                "a record of a kind that is not known here is skipped"
+            ),
+            Err(error) => return Err(corrupt(error.to_string())),
         }
     }
     Ok(())
 }
 
 /// Waits until the watermark is there. False when the leadership has ended.
-pub async fn committed_up_to(hosted: &Hosted, under: LeaderEpoch, end: Offset) -> bool {
-    let woken = Arc::new(Notify::new());
-    hosted
-        .waits
-        .add(FetchIsolation::HighWatermark, &woken, hosted.waits.looked());
+pub async fn wait_for_high_watermark(
+    handle: &PartitionHandle,
+    leader_epoch: LeaderEpoch,
+    end: Offset,
+) -> bool {
+    let notify = Arc::new(Notify::new());
+    handle.delayed_fetches.register(
+        FetchIsolation::HighWatermark,
+        &notify,
+        handle.delayed_fetches.wake_counts(),
+    );
     let reached = loop {
-        let watermark = hosted.log.bounds().high_watermark;
-        let standing = coordinator::commit_status(&hosted.seen.load().view, under, watermark, end);
-        match standing {
+        let high_watermark = handle.log.bounds().high_watermark;
+        let state =
+            coordinator::commit_status(&handle.snapshot.load().view, leader_epoch, high_watermark, end);
+        match state {
             CommitStatus::Committed => break true,
             CommitStatus::LeadershipLost => break false,
-            CommitStatus::Pending => woken.notified().await,
+            CommitStatus::Pending => notify.notified().await,
         }
     };
-    hosted.waits.withdraw(&woken);
+    handle.delayed_fetches.unregister(&notify);
     reached
 }
 

@@ -30,10 +30,10 @@ use metadata::config::NodeConfig;
 use metadata::image::Image;
 use tokio::sync::oneshot;
 
-pub use event::WayBack;
+pub use event::CoordinatorHandle;
 pub use settings::internal_topic;
 
-use self::event::{Event, Listing};
+use self::event::{Event, ShardListing};
 use crate::metrics::BrokerMetrics;
 
 /// The most lanes. Decisions take microseconds; more lanes would only wait for the storage.
@@ -61,40 +61,40 @@ impl Coordinators {
     ///
     /// # Errors
     /// When it is not here, or does not serve yet.
-    pub async fn ask(
+    pub async fn call(
         &self,
-        place: Option<PartitionId>,
+        partition_id: Option<PartitionId>,
         request: Request,
     ) -> Result<Reply, CoordinatorUnavailable> {
-        let place = place.ok_or(CoordinatorUnavailable::NotCoordinator)?;
-        let (answer, answered) = oneshot::channel();
+        let partition_id = partition_id.ok_or(CoordinatorUnavailable::NotCoordinator)?;
+        let (reply_tx, reply_rx) = oneshot::channel();
         self.send(
-            place,
-            Event::Ask {
-                place,
+            partition_id,
+            Event::Request {
+                partition: partition_id,
                 request,
-                answer,
+                reply_tx,
             },
         );
-        match answered.await {
+        match reply_rx.await {
             // The image says that it is here: it is about to be loaded.
             Ok(Err(CoordinatorUnavailable::NotCoordinator)) => Err(CoordinatorUnavailable::LoadInProgress),
-            Ok(answer) => answer,
+            Ok(reply_tx) => reply_tx,
             // It was here, and its leadership ended.
             Err(_) => Err(CoordinatorUnavailable::NotCoordinator),
         }
     }
 
     /// All groups, or all transactional ids, whose coordinator is here.
-    pub async fn list(&self, image: &Image, me: BrokerId, kind: CoordinatorType) -> Listing {
-        let mut all = Listing::default();
+    pub async fn list(&self, image: &Image, broker_id: BrokerId, kind: CoordinatorType) -> ShardListing {
+        let mut all = ShardListing::default();
         for lane in &self.lanes {
-            let (answer, answered) = oneshot::channel();
+            let (reply_tx, reply_rx) = oneshot::channel();
             // A lane ends only with the process.
-            let _ = lane.send(Event::List(kind, answer));
-            if let Ok(listing) = answered.await {
+            let _ = lane.send(Event::List(kind, reply_tx));
+            if let Ok(listing) = reply_rx.await {
                 all.replies.extend(listing.replies);
-                all.unanswered = all.unanswered.or(listing.unanswered);
+                all.unavailable = all.unavailable.or(listing.unavailable);
             }
         }
         let partitions = image
@@ -104,22 +104,22 @@ impl Coordinators {
         // The image gives it more than it has taken up yet.
         if all.replies.len()
             < partitions
-                .filter(|partition| partition.leader == Some(me))
+                .filter(|partition| partition.leader == Some(broker_id))
                 .count()
         {
-            all.unanswered
+            all.unavailable
                 .get_or_insert(CoordinatorUnavailable::LoadInProgress);
         }
         all
     }
 
-    fn send(&self, place: PartitionId, event: Event) {
-        let lane = usize::try_from(place.index.0).unwrap_or(0) % self.lanes.len();
+    fn send(&self, partition_id: PartitionId, event: Event) {
+        let lane = usize::try_from(partition_id.index.0).unwrap_or(0) % self.lanes.len();
         // A lane ends only with the process.
         let _ = self.lanes[lane].send(event);
     }
 
-    fn send_all(&self, mut event: impl FnMut() -> Event) {
+    fn broadcast(&self, mut event: impl FnMut() -> Event) {
         for lane in &self.lanes {
             let _ = lane.send(event());
         }

@@ -10,12 +10,12 @@ use metadata::config::NodeConfig;
 use millrace_proto::v1;
 
 /// What shards are told.
-pub fn of_shards(config: &NodeConfig) -> Settings {
+pub fn shard_settings(config: &NodeConfig) -> Settings {
     let size = |key: &str| usize::try_from(config.integer(key)).unwrap_or(0);
     let groups = group::Settings {
         initial_rebalance_delay: config.millis("group.initial.rebalance.delay.ms"),
-        session_timeout_ms_min: number(config, "group.min.session.timeout.ms"),
-        session_timeout_ms_max: number(config, "group.max.session.timeout.ms"),
+        session_timeout_ms_min: config_i32(config, "group.min.session.timeout.ms"),
+        session_timeout_ms_max: config_i32(config, "group.max.session.timeout.ms"),
         members_max: size("group.max.size"),
         offset_metadata_units_max: size("offset.metadata.max.bytes"),
         offsets_retention: Duration::from_secs(
@@ -24,7 +24,7 @@ pub fn of_shards(config: &NodeConfig) -> Settings {
         expiry_interval: config.millis("offsets.retention.check.interval.ms"),
     };
     let transactions = transaction::Settings {
-        timeout_ms_max: number(config, "transaction.max.timeout.ms"),
+        timeout_ms_max: config_i32(config, "transaction.max.timeout.ms"),
         abort_interval: config.millis("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
         id_expiration_ms: config.integer("transactional.id.expiration.ms"),
         expiry_interval: config.millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
@@ -34,7 +34,7 @@ pub fn of_shards(config: &NodeConfig) -> Settings {
 }
 
 /// How many bytes of a log are read at once.
-pub fn load_bytes(config: &NodeConfig, kind: CoordinatorType) -> u32 {
+pub fn load_buffer_size(config: &NodeConfig, kind: CoordinatorType) -> u32 {
     let key = match kind {
         CoordinatorType::Groups => "offsets.load.buffer.size",
         CoordinatorType::Transactions => "transaction.state.log.load.buffer.size",
@@ -44,14 +44,14 @@ pub fn load_bytes(config: &NodeConfig, kind: CoordinatorType) -> u32 {
 
 /// How a coordinator's topic is to be made.
 pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopic {
-    let given = |key: &str| config.integer(key).to_string();
-    let (partitions, replicas, own) = match kind {
+    let present = |key: &str| config.integer(key).to_string();
+    let (partitions, replicas, extra_configs) = match kind {
         CoordinatorType::Groups => (
             "offsets.topic.num.partitions",
             "offsets.topic.replication.factor",
             vec![
                 ("compression.type", "producer".to_owned()),
-                ("segment.bytes", given("offsets.topic.segment.bytes")),
+                ("segment.bytes", present("offsets.topic.segment.bytes")),
             ],
         ),
         CoordinatorType::Transactions => (
@@ -59,8 +59,8 @@ pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopi
             "transaction.state.log.replication.factor",
             vec![
                 ("compression.type", "uncompressed".to_owned()),
-                ("min.insync.replicas", given("transaction.state.log.min.isr")),
-                ("segment.bytes", given("transaction.state.log.segment.bytes")),
+                ("min.insync.replicas", present("transaction.state.log.min.isr")),
+                ("segment.bytes", present("transaction.state.log.segment.bytes")),
                 ("unclean.leader.election.enable", "false".to_owned()),
             ],
         ),
@@ -69,16 +69,18 @@ pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopi
         key: key.to_owned(),
         value: Some(value),
     };
-    let configs = [("cleanup.policy", "compact".to_owned())].into_iter().chain(own);
+    let configs = [("cleanup.policy", "compact".to_owned())]
+        .into_iter()
+        .chain(extra_configs);
     v1::NewTopic {
         name: kind.topic().to_owned(),
-        partitions: Some(number(config, partitions)),
-        replication_factor: Some(number(config, replicas)),
+        partitions: Some(config_i32(config, partitions)),
+        replication_factor: Some(config_i32(config, replicas)),
         configs: configs.map(entry).collect(),
         ..Default::default()
     }
 }
 
-fn number(config: &NodeConfig, key: &str) -> i32 {
+fn config_i32(config: &NodeConfig, key: &str) -> i32 {
     i32::try_from(config.integer(key)).unwrap_or(i32::MAX)
 }

@@ -18,85 +18,89 @@ use tokio::sync::oneshot;
 use tracing::{info, warn};
 use wire::codec::Codec;
 
-use super::batches::Batches;
-use super::event::{Report, Surroundings, WayBack};
-use super::writes::Following;
+use super::batches::BatchAccumulator;
+use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices};
+use super::writes::PendingAppend;
 use crate::metrics::BrokerMetrics;
-use crate::storage::event::{Event as StorageEvent, Wish};
-use crate::storage::hosted::Hosted;
-use crate::storage::ticket::Ticket;
+use crate::storage::event::{AppendOptions, Event as StorageEvent};
+use crate::storage::hosted::PartitionHandle;
+use crate::storage::ticket::DelayedProduce;
 
 /// Where an answer goes.
-pub type Answer = oneshot::Sender<Result<Reply, CoordinatorUnavailable>>;
+pub type ReplySender = oneshot::Sender<Result<Reply, CoordinatorUnavailable>>;
 
 /// A partition that this broker leads.
-pub struct Slot {
+pub struct CoordinatorRuntime {
     pub kind: CoordinatorType,
-    pub hosted: Arc<Hosted>,
-    pub post: CoordinatorContext,
-    pub around: Arc<dyn Surroundings>,
-    pub back: WayBack,
+    pub handle: Arc<PartitionHandle>,
+    pub context: CoordinatorContext,
+    pub services: Arc<dyn CoordinatorServices>,
+    pub coordinator: CoordinatorHandle,
     pub metrics: Arc<BrokerMetrics>,
     /// Who waits for an answer. When the post ends they see their channels close.
-    pub waiting: HashMap<ReplyId, Answer>,
+    pub pending_replies: HashMap<ReplyId, ReplySender>,
     /// What is to be appended.
-    pub outgoing: Vec<(WriteId, WriteEntry)>,
+    pub pending_writes: Vec<(WriteId, WriteEntry)>,
 }
 
-impl Slot {
-    pub fn ask(&mut self, at: Now, to: ReplyId, request: Request, answer: Answer) {
-        self.supply(Some(&request));
-        match self.post.handle_request(to, request, at) {
+impl CoordinatorRuntime {
+    pub fn handle_request(&mut self, now: Now, reply_id: ReplyId, request: Request, reply_tx: ReplySender) {
+        self.provide_producer_id(Some(&request));
+        match self.context.handle_request(reply_id, request, now) {
             Ok(effects) => {
-                self.waiting.insert(to, answer);
-                self.carry_out(effects);
+                self.pending_replies.insert(reply_id, reply_tx);
+                self.apply_effects(effects);
             }
             // Whoever asked may have gone.
-            Err(why) => drop(answer.send(Err(why))),
+            Err(reason) => drop(reply_tx.send(Err(reason))),
         }
     }
 
-    pub fn take(&mut self, at: Now, report: Report) {
+    pub fn handle_report(&mut self, now: Now, report: CoordinatorReport) {
         let effects = match report {
-            Report::Loaded(shard) => self.post.on_loaded(shard, at),
-            Report::Written(writes, outcome) => {
-                let written = |write| self.post.on_write_completed(write, outcome, at);
+            CoordinatorReport::Loaded(shard) => self.context.on_loaded(shard, now),
+            CoordinatorReport::Written(writes, outcome) => {
+                let written = |write| self.context.on_write_completed(write, outcome, now);
                 writes.into_iter().flat_map(written).collect()
             }
-            Report::Marked(marked) => {
-                self.supply(None);
-                self.post.on_markers_written(marked, at)
+            CoordinatorReport::MarkersWritten(marker_result) => {
+                self.provide_producer_id(None);
+                self.context.on_markers_written(marker_result, now)
             }
         };
-        self.carry_out(effects);
+        self.apply_effects(effects);
     }
 
-    pub fn tick(&mut self, at: Now) {
-        if self.post.is_due(at.now) {
-            self.supply(None);
-            let effects = self.post.tick(at);
-            self.carry_out(effects);
+    pub fn tick(&mut self, now: Now) {
+        if self.context.is_due(now.now) {
+            self.provide_producer_id(None);
+            let effects = self.context.tick(now);
+            self.apply_effects(effects);
         }
     }
 
-    fn supply(&mut self, request: Option<&Request>) {
+    fn provide_producer_id(&mut self, request: Option<&Request>) {
         if self.kind == CoordinatorType::Transactions {
-            self.post
-                .provide_producer_id(&self.around.image(), request, || self.around.producer_id());
+            self.context
+                .provide_producer_id(&self.services.image(), request, || {
+                    self.services.next_producer_id()
+                });
         }
     }
 
-    pub fn carry_out(&mut self, effects: Vec<Effect>) {
+    pub fn apply_effects(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
-                Effect::Append(write, entry) => self.outgoing.push((write, entry)),
-                Effect::Reply(to, reply) => {
-                    if let Some(answer) = self.waiting.remove(&to) {
+                Effect::Append(write, entry) => self.pending_writes.push((write, entry)),
+                Effect::Reply(reply_id, reply) => {
+                    if let Some(reply_tx) = self.pending_replies.remove(&reply_id) {
                         // Whoever asked may have gone.
-                        let _ = answer.send(Ok(reply));
+                        let _ = reply_tx.send(Ok(reply));
                     }
                 }
-                Effect::WriteMarkers(marking) => self.around.mark(marking, self.back.clone()),
+                Effect::WriteMarkers(marker_request) => self
+                    .services
+                    .send_markers(marker_request, self.coordinator.clone()),
                 Effect::Expired(ExpiredOffsets {
                     group,
                     offsets,
@@ -105,18 +109,18 @@ impl Slot {
                     self.metrics.offset_expirations.inc_by(offsets as u64);
                     info!(group = group.as_str(), offsets, with_group, "offsets expire");
                 }
-                Effect::Notice(notice) => self.tell(notice),
+                Effect::Notice(notice) => self.record_notice(notice),
             }
         }
     }
 
-    fn tell(&self, notice: TxnNotice) {
-        let counts = &self.metrics.transactions;
+    fn record_notice(&self, notice: TxnNotice) {
+        let metrics = &self.metrics.transactions;
         match notice {
-            TxnNotice::Prepared(TxnResult::Commit) => counts.committed.inc(),
-            TxnNotice::Prepared(TxnResult::Abort) => counts.aborted.inc(),
+            TxnNotice::Prepared(TxnResult::Commit) => metrics.committed.inc(),
+            TxnNotice::Prepared(TxnResult::Abort) => metrics.aborted.inc(),
             TxnNotice::TimedOut(id, timeout_ms) => {
-                counts.timed_out.inc();
+                metrics.timed_out.inc();
                 warn!(
                     transactional_id = id.as_str(),
                     timeout_ms,
@@ -135,42 +139,42 @@ impl Slot {
                      min.insync.replicas in sync. `millrace status` says what is missing"
                 );
             }
-            TxnNotice::Expired(ids) => info!(partition = %self.hosted.name, ids, "transactional ids expire"),
+            TxnNotice::Expired(ids) => info!(partition = %self.handle.name, ids, "transactional ids expire"),
         }
     }
 
     /// Sends off what was decided since, in its order. Must be called inside the runtime.
-    pub fn send_off(&mut self, codec: Codec, wall_ms: i64, patience: Duration) {
-        let mut batches = Batches::new(codec, wall_ms);
-        for (write, entry) in self.outgoing.drain(..) {
-            if let Err(error) = batches.add(write, &entry) {
-                warn!(partition = %self.hosted.name, %error, "a coordinator's record cannot be written");
-                self.back.tell(Report::Written(
+    pub fn flush(&mut self, codec: Codec, wall_ms: i64, timeout: Duration) {
+        let mut batches = BatchAccumulator::new(codec, wall_ms);
+        for (write, entry) in self.pending_writes.drain(..) {
+            if let Err(error) = batches.push(write, &entry) {
+                warn!(partition = %self.handle.name, %error, "a coordinator's record cannot be written");
+                self.coordinator.report(CoordinatorReport::Written(
                     vec![write],
                     WriteOutcome::Failed(WriteError::Invalid),
                 ));
             }
         }
         for built in batches.finish() {
-            let ticket = Arc::new(Ticket::new(vec![self.hosted.id]));
-            self.hosted.lane.send(StorageEvent::Append {
-                partition: self.hosted.id,
+            let delayed = Arc::new(DelayedProduce::new(vec![self.handle.id]));
+            self.handle.lane.send(StorageEvent::Append {
+                partition: self.handle.id,
                 batch: built.batch,
-                wish: Wish {
+                options: AppendOptions {
                     acks: Acks::All,
                     origin: AppendOrigin::Coordinator,
-                    under: Some(self.post.leader_epoch()),
+                    leader_epoch: Some(self.context.leader_epoch()),
                     transaction: built.transaction,
                 },
-                ticket: (Arc::clone(&ticket), 0),
+                delayed_produce: (Arc::clone(&delayed), 0),
             });
-            let following = Following {
-                hosted: Arc::clone(&self.hosted),
+            let pending = PendingAppend {
+                handle: Arc::clone(&self.handle),
                 writes: built.writes,
-                patience,
-                back: self.back.clone(),
+                timeout,
+                coordinator: self.coordinator.clone(),
             };
-            tokio::spawn(following.run(ticket));
+            tokio::spawn(pending.run(delayed));
         }
     }
 }

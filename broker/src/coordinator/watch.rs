@@ -11,42 +11,42 @@ use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::delta::Delta;
 use metadata::image::Image;
 
-use super::event::{Event, Surroundings, WayBack};
+use super::event::{CoordinatorHandle, CoordinatorServices, Event};
 use crate::node::Node;
 use crate::transactions::markers;
 
 /// The node, as posts see it.
-struct Around(Arc<Node>);
+struct NodeServices(Arc<Node>);
 
-impl Surroundings for Around {
+impl CoordinatorServices for NodeServices {
     fn image(&self) -> Arc<Image> {
         Arc::clone(&self.0.published.load().image)
     }
 
-    fn producer_id(&self) -> Option<ProducerId> {
+    fn next_producer_id(&self) -> Option<ProducerId> {
         self.0.producer_ids.take().ok()
     }
 
-    fn mark(&self, marking: MarkerRequest, back: WayBack) {
-        markers::send(&self.0, marking, &back);
+    fn send_markers(&self, marker_request: MarkerRequest, coordinator_handle: CoordinatorHandle) {
+        markers::send(&self.0, marker_request, &coordinator_handle);
     }
 }
 
 /// Follows the metadata until the node stops.
 pub async fn run(node: Arc<Node>) {
-    let mut visible = node.visible();
+    let mut visible = node.applied_offset();
     let mut before: Arc<Image> = Arc::default();
-    let mut posts = CoordinatorContexts::default();
+    let mut contexts = CoordinatorContexts::default();
     loop {
         let image = Arc::clone(&node.published.load().image);
-        reconcile(&node, &image, &mut posts);
+        reconcile(&node, &image, &mut contexts);
         if !Arc::ptr_eq(&before, &image) {
             let delta = Delta::between(&before, &image);
-            let gone: BTreeSet<TopicId> = delta.topics_deleted.keys().copied().collect();
-            if !gone.is_empty() {
-                let gone = Arc::new(gone);
+            let deleted: BTreeSet<TopicId> = delta.topics_deleted.keys().copied().collect();
+            if !deleted.is_empty() {
+                let deleted = Arc::new(deleted);
                 node.coordinators
-                    .send_all(|| Event::TopicsDeleted(Arc::clone(&gone)));
+                    .broadcast(|| Event::TopicsDeleted(Arc::clone(&deleted)));
             }
             before = image;
         }
@@ -57,29 +57,29 @@ pub async fn run(node: Arc<Node>) {
     }
 }
 
-fn reconcile(node: &Arc<Node>, image: &Arc<Image>, posts: &mut CoordinatorContexts) {
+fn reconcile(node: &Arc<Node>, image: &Arc<Image>, contexts: &mut CoordinatorContexts) {
     let mut found = BTreeMap::new();
     let leads = |id: PartitionId, epoch: LeaderEpoch| {
-        let hosted = node
+        let handle = node
             .partitions
             .get(id)
-            .filter(|hosted| coordinator::is_leader_in_epoch(&hosted.seen.load().view, epoch));
-        hosted.is_some_and(|hosted| found.insert(id, hosted).is_none())
+            .filter(|handle| coordinator::is_leader_in_epoch(&handle.snapshot.load().view, epoch));
+        handle.is_some_and(|handle| found.insert(id, handle).is_none())
     };
-    for change in posts.apply_image(image, node.id, leads) {
+    for change in contexts.apply_image(image, node.id, leads) {
         match change {
-            CoordinatorChange::Resign(id) => node.coordinators.send(id, Event::Leave(id)),
-            CoordinatorChange::Elect(kind, id, under) => {
-                if let Some(hosted) = found.remove(&id) {
-                    let (image, around) = (Arc::clone(image), Arc::new(Around(Arc::clone(node))));
+            CoordinatorChange::Resign(id) => node.coordinators.send(id, Event::Resigned(id)),
+            CoordinatorChange::Elect(kind, id, leader_epoch) => {
+                if let Some(handle) = found.remove(&id) {
+                    let (image, services) = (Arc::clone(image), Arc::new(NodeServices(Arc::clone(node))));
                     node.coordinators.send(
                         id,
-                        Event::Lead {
+                        Event::Elected {
                             kind,
-                            under,
-                            hosted,
+                            leader_epoch,
+                            handle,
                             image,
-                            around,
+                            services,
                         },
                     );
                 }

@@ -9,65 +9,72 @@ use broker_core::coordinator;
 use broker_core::shard::{WriteError, WriteId, WriteOutcome};
 use partition_log::{AppendError, AppendInfo, AppendRefusal};
 
-use super::event::{Report, WayBack};
+use super::event::{CoordinatorHandle, CoordinatorReport};
 use super::load;
-use crate::storage::hosted::Hosted;
-use crate::storage::ticket::{PartState, Ticket};
+use crate::storage::hosted::PartitionHandle;
+use crate::storage::ticket::{AppendState, DelayedProduce};
 
 /// One append of a lane.
-pub struct Following {
+pub struct PendingAppend {
     /// Where to.
-    pub hosted: Arc<Hosted>,
+    pub handle: Arc<PartitionHandle>,
     /// What it consists of.
     pub writes: Vec<WriteId>,
     /// `offsets.commit.timeout.ms`
-    pub patience: Duration,
+    pub timeout: Duration,
     /// Whom to tell.
-    pub back: WayBack,
+    pub coordinator: CoordinatorHandle,
 }
 
-impl Following {
+impl PendingAppend {
     /// Tells the lane what became of it.
-    pub async fn run(self, ticket: Arc<Ticket>) {
-        if tokio::time::timeout(self.patience, ticket.decided())
+    pub async fn run(self, delayed: Arc<DelayedProduce>) {
+        if tokio::time::timeout(self.timeout, delayed.completion())
             .await
             .is_err()
         {
-            self.tell(WriteOutcome::TimedOut);
-            ticket.decided().await;
+            self.report(WriteOutcome::TimedOut);
+            delayed.completion().await;
         }
-        match ticket.take().pop() {
-            Some(PartState::Appended { appended, outcome }) => {
+        match delayed.take().pop() {
+            Some(AppendState::Appended { appended, outcome }) => {
                 match coordinator::write_outcome_for(outcome) {
-                    WriteOutcome::TimedOut => self.until_committed(appended).await,
-                    outcome => self.tell(outcome),
+                    WriteOutcome::TimedOut => self.wait_until_committed(appended).await,
+                    outcome => self.report(outcome),
                 }
             }
-            other => self.tell(WriteOutcome::Failed(refused(other))),
+            other => self.report(WriteOutcome::Failed(write_error(other))),
         }
     }
 
     /// It is in the log, and too few replicas have it: they may come back.
-    async fn until_committed(&self, appended: AppendInfo) {
-        self.tell(WriteOutcome::TimedOut);
-        if load::committed_up_to(&self.hosted, self.back.under, appended.last_offset.next()).await {
-            self.tell(WriteOutcome::Committed);
+    async fn wait_until_committed(&self, appended: AppendInfo) {
+        self.report(WriteOutcome::TimedOut);
+        if load::wait_for_high_watermark(
+            &self.handle,
+            self.coordinator.leader_epoch,
+            appended.last_offset.next(),
+        )
+        .await
+        {
+            self.report(WriteOutcome::Committed);
         } else {
             // The shard ends with its leadership; the next one reads what became of it.
-            self.tell(WriteOutcome::Failed(WriteError::NotLeader));
+            self.report(WriteOutcome::Failed(WriteError::NotLeader));
         }
     }
 
-    fn tell(&self, outcome: WriteOutcome) {
-        self.back.tell(Report::Written(self.writes.clone(), outcome));
+    fn report(&self, outcome: WriteOutcome) {
+        self.coordinator
+            .report(CoordinatorReport::Written(self.writes.clone(), outcome));
     }
 }
 
 /// Why nothing was appended (G-2, T-33).
-fn refused(state: Option<PartState>) -> WriteError {
+fn write_error(state: Option<AppendState>) -> WriteError {
     match state {
-        Some(PartState::NotAdmitted { refusal, .. }) => coordinator::write_error_for(refusal),
-        Some(PartState::Failed { error, .. }) => match error {
+        Some(AppendState::Rejected { refusal, .. }) => coordinator::write_error_for(refusal),
+        Some(AppendState::Failed { error, .. }) => match error {
             AppendError::Fault(_) | AppendError::Rejected(AppendRefusal::StaleGuard) => WriteError::NotLeader,
             AppendError::Rejected(AppendRefusal::StaleProducerEpoch { .. }) => WriteError::ProducerFenced,
             AppendError::Rejected(AppendRefusal::StaleCoordinatorEpoch { .. }) => {

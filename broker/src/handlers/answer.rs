@@ -12,75 +12,77 @@ use tracing::error;
 use wire::{ApiVersion, Message, RequestHeader, frame};
 
 use crate::net::response::Response;
-use crate::quotas::Meter;
+use crate::quotas::QuotaMeter;
 
 /// What becomes of a request.
-pub enum Answer {
+pub enum HandlerResult {
     /// To be sent.
     Send(Response),
     /// Nothing is sent: acks=0.
-    Nothing,
+    NoResponse,
     /// The connection must be closed, after earlier answers are sent.
     Close,
 }
 
 /// Something that a request at work reports.
-pub enum Step {
+pub enum HandlerStep {
     /// Everything that it appends is appended or refused (Produce only).
     Appended,
     /// It ended.
-    Ended(Answer),
+    Completed(HandlerResult),
 }
 
 /// A report that is still to come.
-pub type Later<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+pub type PendingStep<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// How far a request is when its handler returns.
-pub enum Begun {
+pub enum HandlerState {
     /// It ended.
-    Ended(Answer),
+    Completed(HandlerResult),
     /// Everything that it appends is appended or refused, and its end will come (Produce only).
-    Appended(Later<Step>),
+    Appended(PendingStep<HandlerStep>),
     /// These reports will come, one of them its end.
-    AtWork(SmallVec<[Later<Step>; 2]>),
+    InFlight(SmallVec<[PendingStep<HandlerStep>; 2]>),
 }
 
 /// A request whose only report is its end.
-pub fn at_work(answering: impl Future<Output = Answer> + Send + 'static) -> Begun {
-    Begun::AtWork(smallvec![Box::pin(answering.map(Step::Ended)) as Later<Step>])
+pub fn in_flight(future: impl Future<Output = HandlerResult> + Send + 'static) -> HandlerState {
+    HandlerState::InFlight(smallvec![
+        Box::pin(future.map(HandlerStep::Completed)) as PendingStep<HandlerStep>
+    ])
 }
 
 /// A response without records that says for how long its client is to wait: because of what he took here, or as the handler found
 /// out elsewhere.
-pub fn metered<M: Message>(
+pub fn respond_throttled<M: Message>(
     header: &RequestHeader,
     version: ApiVersion,
-    meter: &Meter,
+    meter: &QuotaMeter,
     mut response: M,
-) -> Answer {
-    let mut throttle = meter.throttle();
-    if let Some(told) = response.throttle_time_ms_mut() {
-        throttle = throttle.max(Duration::from_millis(u64::try_from(*told).unwrap_or(0)));
-        *told = in_millis(throttle);
+) -> HandlerResult {
+    let mut throttle = meter.throttle_time();
+    if let Some(throttle_ms) = response.throttle_time_ms_mut() {
+        throttle = throttle.max(Duration::from_millis(u64::try_from(*throttle_ms).unwrap_or(0)));
+        *throttle_ms = throttle_time_ms(throttle);
     }
-    match plain(header, version, &response) {
-        Answer::Send(response) => Answer::Send(response.throttled(throttle)),
+    match respond(header, version, &response) {
+        HandlerResult::Send(response) => HandlerResult::Send(response.with_throttle(throttle)),
         other => other,
     }
 }
 
 /// As clients are told a time to wait: less than a millisecond is one, or they would come too early.
-pub fn in_millis(throttle: Duration) -> i32 {
+pub fn throttle_time_ms(throttle: Duration) -> i32 {
     i32::try_from(throttle.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX)
 }
 
 /// A response without records.
-pub fn plain<M: Message>(header: &RequestHeader, version: ApiVersion, response: &M) -> Answer {
+pub fn respond<M: Message>(header: &RequestHeader, version: ApiVersion, response: &M) -> HandlerResult {
     match frame::response(header.api_key, version, header.correlation_id, response) {
-        Ok(encoded) => Answer::Send(Response::plain(encoded)),
+        Ok(encoded) => HandlerResult::Send(Response::new(encoded)),
         Err(error) => {
             error!(api = %header.api_key, %version, %error, "a response cannot be written");
-            Answer::Close
+            HandlerResult::Close
         }
     }
 }

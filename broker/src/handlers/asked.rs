@@ -9,121 +9,139 @@ use futures::FutureExt;
 use tracing::{debug, error};
 use wire::{Reader, RequestHeader};
 
-use super::answer::{Answer, Begun, Later, Step, at_work, metered};
-use super::call::{Call, Refusable};
+use super::answer::{HandlerResult, HandlerState, HandlerStep, PendingStep, in_flight, respond_throttled};
+use super::call::{ErrorResponse, RequestContext};
 use crate::errors;
 
 /// A request that no handler has seen yet.
-pub struct Asked {
+pub struct RawRequest {
     /// What surrounds it.
-    pub call: Call,
+    pub ctx: RequestContext,
     /// Its header.
     pub header: RequestHeader,
     /// The rest of its frame.
     pub body: Reader,
 }
 
-impl Asked {
+impl RawRequest {
     /// For a handler that answers at once.
-    pub fn at_once<R: Refusable + 'static>(self, handler: fn(&Call, &R) -> R::Response) -> Begun {
-        self.begin(move |call, header, request: R| {
-            let response = handler(&call, &request);
-            Begun::Ended(metered(&header, call.version, &call.meter, response))
+    pub fn run_sync<R: ErrorResponse + 'static>(
+        self,
+        handler: fn(&RequestContext, &R) -> R::Response,
+    ) -> HandlerState {
+        self.dispatch(move |ctx, header, request: R| {
+            let response = handler(&ctx, &request);
+            HandlerState::Completed(respond_throttled(&header, ctx.version, &ctx.meter, response))
         })
     }
 
     /// For a handler that answers at once, except where the connection is to be closed instead. So it is where an answer that
     /// tells where brokers are would name nobody, as in a broker that leaves as the last one: clients take an empty answer for
     /// the state of the cluster and forget every address, but without one they try their others.
-    pub fn at_once_unless<R: Refusable + 'static>(
+    pub fn run_sync_or_close<R: ErrorResponse + 'static>(
         self,
-        ends: fn(&Call, &R) -> bool,
-        handler: fn(&Call, &R) -> R::Response,
-    ) -> Begun {
-        self.begin(move |call, header, request: R| {
-            Begun::Ended(match ends(&call, &request) {
-                true => Answer::Close,
-                false => metered(&header, call.version, &call.meter, handler(&call, &request)),
+        should_close: fn(&RequestContext, &R) -> bool,
+        handler: fn(&RequestContext, &R) -> R::Response,
+    ) -> HandlerState {
+        self.dispatch(move |ctx, header, request: R| {
+            HandlerState::Completed(match should_close(&ctx, &request) {
+                true => HandlerResult::Close,
+                false => respond_throttled(&header, ctx.version, &ctx.meter, handler(&ctx, &request)),
             })
         })
     }
 
     /// For a handler that has to wait for others.
-    pub fn later<R, F>(self, handler: fn(Call, R) -> F) -> Begun
+    pub fn run_async<R, F>(self, handler: fn(RequestContext, R) -> F) -> HandlerState
     where
-        R: Refusable + Send + 'static,
+        R: ErrorResponse + Send + 'static,
         R::Response: Send,
         F: Future<Output = R::Response> + Send + 'static,
     {
-        self.begin(move |call, header, request: R| {
-            at_work(async move {
-                let (version, meter) = (call.version, call.meter.clone());
-                metered(&header, version, &meter, handler(call, request).await)
+        self.dispatch(move |ctx, header, request: R| {
+            in_flight(async move {
+                let (version, meter) = (ctx.version, ctx.meter.clone());
+                respond_throttled(&header, version, &meter, handler(ctx, request).await)
             })
         })
     }
 
     /// For a handler that has to wait for others, except where the connection is to be closed instead.
-    pub fn later_unless<R, F>(self, ends: fn(&R) -> bool, handler: fn(Call, R) -> F) -> Begun
+    pub fn run_async_or_close<R, F>(
+        self,
+        should_close: fn(&R) -> bool,
+        handler: fn(RequestContext, R) -> F,
+    ) -> HandlerState
     where
-        R: Refusable + Send + 'static,
+        R: ErrorResponse + Send + 'static,
         R::Response: Send,
         F: Future<Output = R::Response> + Send + 'static,
     {
-        self.begin(move |call, header, request: R| match ends(&request) {
-            true => Begun::Ended(Answer::Close),
-            false => at_work(async move {
-                let (version, meter) = (call.version, call.meter.clone());
-                metered(&header, version, &meter, handler(call, request).await)
+        self.dispatch(move |ctx, header, request: R| match should_close(&request) {
+            true => HandlerState::Completed(HandlerResult::Close),
+            false => in_flight(async move {
+                let (version, meter) = (ctx.version, ctx.meter.clone());
+                respond_throttled(&header, version, &meter, handler(ctx, request).await)
             }),
         })
     }
 
     /// For a handler that reports by itself how far it is.
-    pub fn begin<R: Refusable + 'static>(self, start: impl FnOnce(Call, RequestHeader, R) -> Begun) -> Begun {
-        let Asked {
-            call,
+    pub fn dispatch<R: ErrorResponse + 'static>(
+        self,
+        start: impl FnOnce(RequestContext, RequestHeader, R) -> HandlerState,
+    ) -> HandlerState {
+        let RawRequest {
+            ctx,
             header,
             mut body,
         } = self;
-        let again = body.clone();
-        let request = match R::decode(call.version, &mut body) {
+        let body_copy = body.clone();
+        let request = match R::decode(ctx.version, &mut body) {
             Ok(request) => request,
             Err(error) => {
-                debug!(%error, host = %call.client_host, "a request cannot be read");
-                return Begun::Ended(Answer::Close);
+                debug!(%error, host = %ctx.client_host, "a request cannot be read");
+                return HandlerState::Completed(HandlerResult::Close);
             }
         };
-        let (kept_call, kept_header) = (call.clone(), header.clone());
-        let started = std::panic::catch_unwind(AssertUnwindSafe(|| start(call, header, request)));
-        let mut begun = match started {
-            Err(_) => return Begun::Ended(crashed::<R>(&kept_call, &kept_header, again)),
-            Ok(begun) => begun,
+        let (saved_ctx, saved_header) = (ctx.clone(), header.clone());
+        let started = std::panic::catch_unwind(AssertUnwindSafe(|| start(ctx, header, request)));
+        let mut state = match started {
+            Err(_) => {
+                return HandlerState::Completed(panic_response::<R>(&saved_ctx, &saved_header, body_copy));
+            }
+            Ok(state) => state,
         };
-        let guarded = |end: Later<Step>| -> Later<Step> {
+        let guarded = |end: PendingStep<HandlerStep>| -> PendingStep<HandlerStep> {
             Box::pin(AssertUnwindSafe(end).catch_unwind().map(move |step| {
-                step.unwrap_or_else(|_| Step::Ended(crashed::<R>(&kept_call, &kept_header, again)))
+                step.unwrap_or_else(|_| {
+                    HandlerStep::Completed(panic_response::<R>(&saved_ctx, &saved_header, body_copy))
+                })
             }))
         };
-        match begun {
-            Begun::Ended(_) => {}
-            Begun::Appended(end) => begun = Begun::Appended(guarded(end)),
-            Begun::AtWork(ref mut steps) => {
+        match state {
+            HandlerState::Completed(_) => {}
+            HandlerState::Appended(end) => state = HandlerState::Appended(guarded(end)),
+            HandlerState::InFlight(ref mut steps) => {
                 let end = steps.pop().map(guarded);
                 steps.extend(end);
             }
         }
-        begun
+        state
     }
 }
 
 /// The answer of a handler that panicked.
-fn crashed<R: Refusable>(call: &Call, header: &RequestHeader, mut body: Reader) -> Answer {
+fn panic_response<R: ErrorResponse>(
+    ctx: &RequestContext,
+    header: &RequestHeader,
+    mut body: Reader,
+) -> HandlerResult {
     error!(api = %header.api_key, version = %header.api_version, "a handler panicked; its request is refused");
-    let refused = R::decode(call.version, &mut body)
+    let rejected = R::decode(ctx.version, &mut body)
         .ok()
-        .and_then(|request| request.refused(call, errors::CRASHED));
-    refused.map_or(Answer::Close, |response| {
-        metered(header, call.version, &call.meter, response)
+        .and_then(|request| request.error_response(ctx, errors::HANDLER_PANICKED));
+    rejected.map_or(HandlerResult::Close, |response| {
+        respond_throttled(header, ctx.version, &ctx.meter, response)
     })
 }

@@ -11,36 +11,36 @@ use millrace_proto::v1;
 use tls::Peer;
 use wire::{ApiVersion, ErrorCode, Request, RequestHeader};
 
-use super::put_off::PutOff;
-use super::remembered::{Remembered, Under};
-use super::session::Session;
-use crate::node::{Node, Published};
-use crate::quotas::Meter;
+use super::put_off::PipelinedErrors;
+use super::remembered::{AuthorizationCache, CacheVersion};
+use super::session::ClientSession;
+use crate::node::{Node, PublishedMetadata};
+use crate::quotas::QuotaMeter;
 
 /// What a connection knows of its client.
 #[derive(Clone)]
-pub struct Client {
+pub struct ConnectionContext {
     /// The listener's name.
     pub listener: Arc<str>,
     /// The peer's address.
     pub host: IpAddr,
     /// Who it is.
-    pub session: Arc<Session>,
+    pub session: Arc<ClientSession>,
     /// What it was allowed last.
-    pub remembered: Arc<Remembered>,
+    pub authorization_cache: Arc<AuthorizationCache>,
     /// Its batches that were refused for the moment.
-    pub put_off: Arc<PutOff>,
+    pub pipelined_errors: Arc<PipelinedErrors>,
 }
 
 /// Around one request.
 #[derive(Clone)]
-pub struct Call {
+pub struct RequestContext {
     /// The node that answers.
     pub node: Arc<Node>,
     /// The image that the whole answer is made from (R5.53).
     pub image: Arc<Image>,
     /// Who else is in the answer.
-    published: Arc<Published>,
+    published: Arc<PublishedMetadata>,
     /// Name of the listener that the request came in on; addresses in answers are of the same.
     pub listener: Arc<str>,
     /// What the client calls itself.
@@ -50,20 +50,25 @@ pub struct Call {
     /// Who it is.
     pub peer: Arc<Peer>,
     /// What the client was allowed last.
-    pub remembered: Arc<Remembered>,
+    pub authorization_cache: Arc<AuthorizationCache>,
     /// Its batches that were refused for the moment.
-    pub put_off: Arc<PutOff>,
+    pub pipelined_errors: Arc<PipelinedErrors>,
     /// The version asked in.
     pub version: ApiVersion,
     /// What it is charged.
-    pub meter: Meter,
+    pub meter: QuotaMeter,
 }
 
-impl Call {
+impl RequestContext {
     /// A request of a client, to be answered from the newest image.
-    pub fn new(node: &Arc<Node>, client: &Client, header: &RequestHeader, meter: Meter) -> Call {
+    pub fn new(
+        node: &Arc<Node>,
+        client: &ConnectionContext,
+        header: &RequestHeader,
+        meter: QuotaMeter,
+    ) -> RequestContext {
         let published = node.published.load_full();
-        Call {
+        RequestContext {
             node: Arc::clone(node),
             image: Arc::clone(&published.image),
             published,
@@ -71,17 +76,17 @@ impl Call {
             client_id: header.client_id.as_deref().map(Arc::from),
             client_host: client.host,
             peer: client.session.peer(),
-            remembered: Arc::clone(&client.remembered),
-            put_off: Arc::clone(&client.put_off),
+            authorization_cache: Arc::clone(&client.authorization_cache),
+            pipelined_errors: Arc::clone(&client.pipelined_errors),
             version: header.api_version,
             meter,
         }
     }
 
     /// The same call with the newest image.
-    pub fn renewed(self) -> Call {
+    pub fn with_latest_image(self) -> RequestContext {
         let published = self.node.published.load_full();
-        Call {
+        RequestContext {
             image: Arc::clone(&published.image),
             published,
             ..self
@@ -89,9 +94,9 @@ impl Call {
     }
 
     /// What decisions on this client's rights come from.
-    pub fn under(&self) -> Under {
-        Under {
-            rules: self.published.rules,
+    pub fn cache_version(&self) -> CacheVersion {
+        CacheVersion {
+            acls_offset: self.published.acls_offset,
             peer: Arc::clone(&self.peer),
         }
     }
@@ -112,7 +117,7 @@ impl Call {
     }
 
     /// Whether no broker is alive that the client could reach.
-    pub fn names_nobody<R>(&self, _request: &R) -> bool {
+    pub fn has_no_live_brokers<R>(&self, _request: &R) -> bool {
         let reached = |broker: &Arc<Broker>| !broker.fenced && broker.endpoint(&self.listener).is_some();
         !self.image.brokers.values().any(reached)
     }
@@ -130,7 +135,7 @@ impl Call {
 }
 
 /// Knows the shape in which an API reports that a whole request failed.
-pub trait Refusable: Request {
+pub trait ErrorResponse: Request {
     /// The response that says `code` wherever the API has a place for it; nothing when no answer is expected.
-    fn refused(&self, call: &Call, code: ErrorCode) -> Option<Self::Response>;
+    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<Self::Response>;
 }

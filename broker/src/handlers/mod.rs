@@ -1,6 +1,6 @@
 //! One file per API: typed request in, typed response out. This file only finds the handler.
 //!
-//! A handler stands in the room of its subject, and has a line in [`SERVED`]:
+//! A handler stands in the room of its subject, and has a line in [`HANDLERS`]:
 //!
 //! | Room | Subject |
 //! |---|---|
@@ -47,9 +47,9 @@ use self::access::{
     alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
     describe_acls, describe_client_quotas, describe_user_scram_credentials,
 };
-use self::answer::{Answer, Begun, plain};
-use self::asked::Asked;
-use self::call::{Call, Client};
+use self::answer::{HandlerResult, HandlerState, respond};
+use self::asked::RawRequest;
+use self::call::{ConnectionContext, RequestContext};
 use self::cluster::{
     alter_replica_log_dirs, api_versions, describe_cluster, describe_log_dirs, describe_quorum,
     unregister_broker, update_features, voters,
@@ -70,96 +70,100 @@ use self::transactions::{
     init_producer_id, list_transactions, write_txn_markers,
 };
 use crate::node::Node;
-use crate::quotas::Meter;
+use crate::quotas::QuotaMeter;
 
 /// How a request gets to its handler.
-type Way = fn(Asked) -> Begun;
+type HandlerFn = fn(RawRequest) -> HandlerState;
 
 /// The APIs with a handler, by key: what ApiVersions advertises.
 #[rustfmt::skip] // One line each.
-const SERVED: &[(ApiKey, Way)] = &[
-    (ApiKey::Produce, |asked| asked.begin(produce::begin)),
-    (ApiKey::Fetch, |asked| asked.begin(fetch::begin)),
-    (ApiKey::ListOffsets, |asked| asked.later(list_offsets::answer)),
-    (ApiKey::Metadata, |asked| asked.at_once_unless(Call::names_nobody, metadata::answer)),
-    (ApiKey::OffsetCommit, |asked| asked.later(offset_commit::answer)),
-    (ApiKey::OffsetFetch, |asked| asked.later(offset_fetch::answer)),
-    (ApiKey::FindCoordinator, |asked| asked.at_once_unless(Call::names_nobody, find_coordinator::answer)),
-    (ApiKey::JoinGroup, |asked| asked.later(join_group::answer)),
-    (ApiKey::Heartbeat, |asked| asked.later(heartbeat::answer)),
-    (ApiKey::LeaveGroup, |asked| asked.later(leave_group::answer)),
-    (ApiKey::SyncGroup, |asked| asked.later(sync_group::answer)),
-    (ApiKey::DescribeGroups, |asked| asked.later(describe_groups::answer)),
-    (ApiKey::ListGroups, |asked| asked.later(list_groups::answer)),
-    (ApiKey::SaslHandshake, |asked| asked.at_once(sasl_handshake::answer)),
-    (ApiKey::ApiVersions, |asked| asked.at_once(|call, request| api_versions::answer(call, request, served()))),
-    (ApiKey::CreateTopics, |asked| asked.later(create_topics::answer)),
-    (ApiKey::DeleteTopics, |asked| asked.later(delete_topics::answer)),
-    (ApiKey::DeleteRecords, |asked| asked.later(delete_records::answer)),
-    (ApiKey::InitProducerId, |asked| asked.later(init_producer_id::answer)),
-    (ApiKey::OffsetForLeaderEpoch, |asked| asked.at_once(offset_for_leader_epoch::answer)),
-    (ApiKey::AddPartitionsToTxn, |asked| asked.later(add_partitions_to_txn::answer)),
-    (ApiKey::AddOffsetsToTxn, |asked| asked.later(add_offsets_to_txn::answer)),
-    (ApiKey::EndTxn, |asked| asked.later(end_txn::answer)),
-    (ApiKey::WriteTxnMarkers, |asked| asked.later(write_txn_markers::answer)),
-    (ApiKey::TxnOffsetCommit, |asked| asked.later(txn_offset_commit::answer)),
-    (ApiKey::DescribeAcls, |asked| asked.later_unless(describe_acls::names_the_unknown, describe_acls::answer)),
-    (ApiKey::CreateAcls, |asked| asked.later_unless(create_acls::names_the_unknown, create_acls::answer)),
-    (ApiKey::DeleteAcls, |asked| asked.later_unless(delete_acls::names_the_unknown, delete_acls::answer)),
-    (ApiKey::DescribeConfigs, |asked| asked.later(describe_configs::answer)),
-    (ApiKey::AlterConfigs, |asked| asked.later(alter_configs::answer)),
-    (ApiKey::AlterReplicaLogDirs, |asked| asked.later(alter_replica_log_dirs::answer)),
-    (ApiKey::DescribeLogDirs, |asked| asked.later(describe_log_dirs::answer)),
-    (ApiKey::SaslAuthenticate, |asked| asked.at_once(sasl_authenticate::answer)),
-    (ApiKey::CreatePartitions, |asked| asked.later(create_partitions::answer)),
-    (ApiKey::CreateDelegationToken, |asked| asked.at_once(delegation_tokens::answer::<CreateDelegationTokenRequest>)),
-    (ApiKey::RenewDelegationToken, |asked| asked.at_once(delegation_tokens::answer::<RenewDelegationTokenRequest>)),
-    (ApiKey::ExpireDelegationToken, |asked| asked.at_once(delegation_tokens::answer::<ExpireDelegationTokenRequest>)),
-    (ApiKey::DescribeDelegationToken, |asked| asked.at_once(delegation_tokens::answer::<DescribeDelegationTokenRequest>)),
-    (ApiKey::DeleteGroups, |asked| asked.later(delete_groups::answer)),
-    (ApiKey::ElectLeaders, |asked| asked.later(elect_leaders::answer)),
-    (ApiKey::IncrementalAlterConfigs, |asked| asked.later(incremental_alter_configs::answer)),
-    (ApiKey::AlterPartitionReassignments, |asked| asked.later(alter_partition_reassignments::answer)),
-    (ApiKey::ListPartitionReassignments, |asked| asked.later(list_partition_reassignments::answer)),
-    (ApiKey::OffsetDelete, |asked| asked.later(offset_delete::answer)),
-    (ApiKey::DescribeClientQuotas, |asked| asked.at_once(describe_client_quotas::answer)),
-    (ApiKey::AlterClientQuotas, |asked| asked.later(alter_client_quotas::answer)),
-    (ApiKey::DescribeUserScramCredentials, |asked| asked.at_once(describe_user_scram_credentials::answer)),
-    (ApiKey::AlterUserScramCredentials, |asked| asked.later(alter_user_scram_credentials::answer)),
-    (ApiKey::DescribeQuorum, |asked| asked.later(describe_quorum::answer)),
-    (ApiKey::UpdateFeatures, |asked| asked.later(update_features::answer)),
-    (ApiKey::DescribeCluster, |asked| asked.at_once_unless(describe_cluster::names_nobody, describe_cluster::answer)),
-    (ApiKey::DescribeProducers, |asked| asked.later(describe_producers::answer)),
-    (ApiKey::UnregisterBroker, |asked| asked.later(unregister_broker::answer)),
-    (ApiKey::DescribeTransactions, |asked| asked.later(describe_transactions::answer)),
-    (ApiKey::ListTransactions, |asked| asked.later(list_transactions::answer)),
-    (ApiKey::ListConfigResources, |asked| asked.at_once(list_config_resources::answer)),
-    (ApiKey::DescribeTopicPartitions, |asked| asked.at_once_unless(Call::names_nobody, describe_topic_partitions::answer)),
-    (ApiKey::AddRaftVoter, |asked| asked.later(voters::add)),
-    (ApiKey::RemoveRaftVoter, |asked| asked.later(voters::remove)),
-    (ApiKey::UnregisterController, |asked| asked.later(voters::unregister)),
+const HANDLERS: &[(ApiKey, HandlerFn)] = &[
+    (ApiKey::Produce, |asked| asked.dispatch(produce::start)),
+    (ApiKey::Fetch, |asked| asked.dispatch(fetch::start)),
+    (ApiKey::ListOffsets, |asked| asked.run_async(list_offsets::handle)),
+    (ApiKey::Metadata, |asked| asked.run_sync_or_close(RequestContext::has_no_live_brokers, metadata::handle)),
+    (ApiKey::OffsetCommit, |asked| asked.run_async(offset_commit::handle)),
+    (ApiKey::OffsetFetch, |asked| asked.run_async(offset_fetch::handle)),
+    (ApiKey::FindCoordinator, |asked| asked.run_sync_or_close(RequestContext::has_no_live_brokers, find_coordinator::handle)),
+    (ApiKey::JoinGroup, |asked| asked.run_async(join_group::handle)),
+    (ApiKey::Heartbeat, |asked| asked.run_async(heartbeat::handle)),
+    (ApiKey::LeaveGroup, |asked| asked.run_async(leave_group::handle)),
+    (ApiKey::SyncGroup, |asked| asked.run_async(sync_group::handle)),
+    (ApiKey::DescribeGroups, |asked| asked.run_async(describe_groups::handle)),
+    (ApiKey::ListGroups, |asked| asked.run_async(list_groups::handle)),
+    (ApiKey::SaslHandshake, |asked| asked.run_sync(sasl_handshake::handle)),
+    (ApiKey::ApiVersions, |asked| asked.run_sync(|call, request| api_versions::handle(call, request, supported_apis()))),
+    (ApiKey::CreateTopics, |asked| asked.run_async(create_topics::handle)),
+    (ApiKey::DeleteTopics, |asked| asked.run_async(delete_topics::handle)),
+    (ApiKey::DeleteRecords, |asked| asked.run_async(delete_records::handle)),
+    (ApiKey::InitProducerId, |asked| asked.run_async(init_producer_id::handle)),
+    (ApiKey::OffsetForLeaderEpoch, |asked| asked.run_sync(offset_for_leader_epoch::handle)),
+    (ApiKey::AddPartitionsToTxn, |asked| asked.run_async(add_partitions_to_txn::handle)),
+    (ApiKey::AddOffsetsToTxn, |asked| asked.run_async(add_offsets_to_txn::handle)),
+    (ApiKey::EndTxn, |asked| asked.run_async(end_txn::handle)),
+    (ApiKey::WriteTxnMarkers, |asked| asked.run_async(write_txn_markers::handle)),
+    (ApiKey::TxnOffsetCommit, |asked| asked.run_async(txn_offset_commit::handle)),
+    (ApiKey::DescribeAcls, |asked| asked.run_async_or_close(describe_acls::has_unknown_enum, describe_acls::handle)),
+    (ApiKey::CreateAcls, |asked| asked.run_async_or_close(create_acls::has_unknown_enum, create_acls::handle)),
+    (ApiKey::DeleteAcls, |asked| asked.run_async_or_close(delete_acls::has_unknown_enum, delete_acls::handle)),
+    (ApiKey::DescribeConfigs, |asked| asked.run_async(describe_configs::handle)),
+    (ApiKey::AlterConfigs, |asked| asked.run_async(alter_configs::handle)),
+    (ApiKey::AlterReplicaLogDirs, |asked| asked.run_async(alter_replica_log_dirs::handle)),
+    (ApiKey::DescribeLogDirs, |asked| asked.run_async(describe_log_dirs::handle)),
+    (ApiKey::SaslAuthenticate, |asked| asked.run_sync(sasl_authenticate::handle)),
+    (ApiKey::CreatePartitions, |asked| asked.run_async(create_partitions::handle)),
+    (ApiKey::CreateDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<CreateDelegationTokenRequest>)),
+    (ApiKey::RenewDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<RenewDelegationTokenRequest>)),
+    (ApiKey::ExpireDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<ExpireDelegationTokenRequest>)),
+    (ApiKey::DescribeDelegationToken, |asked| asked.run_sync(delegation_tokens::handle::<DescribeDelegationTokenRequest>)),
+    (ApiKey::DeleteGroups, |asked| asked.run_async(delete_groups::handle)),
+    (ApiKey::ElectLeaders, |asked| asked.run_async(elect_leaders::handle)),
+    (ApiKey::IncrementalAlterConfigs, |asked| asked.run_async(incremental_alter_configs::handle)),
+    (ApiKey::AlterPartitionReassignments, |asked| asked.run_async(alter_partition_reassignments::handle)),
+    (ApiKey::ListPartitionReassignments, |asked| asked.run_async(list_partition_reassignments::handle)),
+    (ApiKey::OffsetDelete, |asked| asked.run_async(offset_delete::handle)),
+    (ApiKey::DescribeClientQuotas, |asked| asked.run_sync(describe_client_quotas::handle)),
+    (ApiKey::AlterClientQuotas, |asked| asked.run_async(alter_client_quotas::handle)),
+    (ApiKey::DescribeUserScramCredentials, |asked| asked.run_sync(describe_user_scram_credentials::handle)),
+    (ApiKey::AlterUserScramCredentials, |asked| asked.run_async(alter_user_scram_credentials::handle)),
+    (ApiKey::DescribeQuorum, |asked| asked.run_async(describe_quorum::handle)),
+    (ApiKey::UpdateFeatures, |asked| asked.run_async(update_features::handle)),
+    (ApiKey::DescribeCluster, |asked| asked.run_sync_or_close(describe_cluster::has_no_live_brokers, describe_cluster::handle)),
+    (ApiKey::DescribeProducers, |asked| asked.run_async(describe_producers::handle)),
+    (ApiKey::UnregisterBroker, |asked| asked.run_async(unregister_broker::handle)),
+    (ApiKey::DescribeTransactions, |asked| asked.run_async(describe_transactions::handle)),
+    (ApiKey::ListTransactions, |asked| asked.run_async(list_transactions::handle)),
+    (ApiKey::ListConfigResources, |asked| asked.run_sync(list_config_resources::handle)),
+    (ApiKey::DescribeTopicPartitions, |asked| asked.run_sync_or_close(RequestContext::has_no_live_brokers, describe_topic_partitions::handle)),
+    (ApiKey::AddRaftVoter, |asked| asked.run_async(voters::add)),
+    (ApiKey::RemoveRaftVoter, |asked| asked.run_async(voters::remove)),
+    (ApiKey::UnregisterController, |asked| asked.run_async(voters::unregister)),
 ];
 
 /// The keys of what is served, in their order.
-fn served() -> impl Iterator<Item = ApiKey> {
-    SERVED.iter().map(|(api, _)| *api)
+fn supported_apis() -> impl Iterator<Item = ApiKey> {
+    HANDLERS.iter().map(|(api, _)| *api)
 }
 
 /// Answers somebody who cannot be served where he is: ApiVersions names nothing but itself, and everything else ends the
 /// connection.
-pub fn nothing_is_served(header: &RequestHeader) -> Answer {
+pub fn respond_unsupported(header: &RequestHeader) -> HandlerResult {
     let version = header.api_version;
     if header.api_key != ApiKey::ApiVersions {
-        return Answer::Close;
+        return HandlerResult::Close;
     }
     match ApiKey::ApiVersions.versions().contains(&version) {
-        true => plain(header, version, &api_versions::alone()),
-        false => plain(header, ApiVersion(0), &api_versions::ask_again()),
+        true => respond(header, version, &api_versions::api_versions_only_response()),
+        false => respond(
+            header,
+            ApiVersion(0),
+            &api_versions::unsupported_version_response(),
+        ),
     }
 }
 
 /// Whether the answer may be as long as the cluster is large, however short the request.
-pub fn answers_at_length(api: ApiKey) -> bool {
+pub fn has_large_response(api: ApiKey) -> bool {
     matches!(
         api,
         ApiKey::Metadata
@@ -181,21 +185,31 @@ pub fn answers_at_length(api: ApiKey) -> bool {
 }
 
 /// Starts to answer one request.
-pub fn begin(node: &Arc<Node>, client: &Client, header: &RequestHeader, body: Reader, meter: Meter) -> Begun {
+pub fn start(
+    node: &Arc<Node>,
+    client: &ConnectionContext,
+    header: &RequestHeader,
+    body: Reader,
+    meter: QuotaMeter,
+) -> HandlerState {
     let api = header.api_key;
     let has_version = api.stable_versions().contains(&header.api_version)
-        || api_versions::versions(api, &node.config).contains(&header.api_version);
+        || api_versions::supported_versions(api, &node.config).contains(&header.api_version);
     if api == ApiKey::ApiVersions && !has_version {
-        return Begun::Ended(plain(header, ApiVersion(0), &api_versions::ask_again()));
+        return HandlerState::Completed(respond(
+            header,
+            ApiVersion(0),
+            &api_versions::unsupported_version_response(),
+        ));
     }
-    let way = SERVED.iter().find(|(served, _)| *served == api);
-    match way {
-        Some((_, way)) if has_version => way(Asked {
-            call: Call::new(node, client, header, meter),
+    let handler = HANDLERS.iter().find(|(served, _)| *served == api);
+    match handler {
+        Some((_, handler)) if has_version => handler(RawRequest {
+            ctx: RequestContext::new(node, client, header, meter),
             header: header.clone(),
             body,
         }),
-        _ => Begun::Ended(Answer::Close),
+        _ => HandlerState::Completed(HandlerResult::Close),
     }
 }
 
@@ -205,7 +219,7 @@ mod tests {
 
     #[test]
     fn produce_is_advertised_from_0_and_keys_ascend() {
-        let advertised = api_versions::ranges(served(), ApiKey::stable_versions);
+        let advertised = api_versions::version_ranges(supported_apis(), ApiKey::stable_versions);
         assert_eq!(advertised[0].api_key, 0);
         assert_eq!((advertised[0].min_version, advertised[0].max_version), (0, 13));
         assert!(advertised.is_sorted_by_key(|api| api.api_key));

@@ -2,23 +2,23 @@
 
 use metadata::access::{CLUSTER_NAME, Operation, ResourceType};
 
-use super::call::Call;
+use super::call::RequestContext;
 
 /// The field was not asked for.
-pub const NOT_ASKED: i32 = i32::MIN;
+pub const OMITTED: i32 = i32::MIN;
 
 /// What the client may do to a resource, of all that makes sense for its type.
-pub fn of(call: &Call, resource_type: ResourceType, name: &str) -> i32 {
+pub fn for_resource(ctx: &RequestContext, resource_type: ResourceType, name: &str) -> i32 {
     let operations = resource_type.operations().iter();
     operations
-        .filter(|operation| call.might(**operation, resource_type, name))
+        .filter(|operation| ctx.authorize_quietly(**operation, resource_type, name))
         .fold(0, |set, operation| set | 1 << operation.number())
 }
 
 /// What he may do to the cluster; nothing where he may not describe it.
-pub fn of_cluster(call: &Call) -> i32 {
-    match call.may_on_cluster(Operation::Describe) {
-        true => of(call, ResourceType::Cluster, CLUSTER_NAME),
+pub fn for_cluster(ctx: &RequestContext) -> i32 {
+    match ctx.authorize_cluster(Operation::Describe) {
+        true => for_resource(ctx, ResourceType::Cluster, CLUSTER_NAME),
         false => 0,
     }
 }

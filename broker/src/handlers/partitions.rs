@@ -8,24 +8,24 @@ use wire::ErrorCode;
 
 /// Where the leader of a partition can be reached from a listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Leadership {
+pub enum LeaderStatus {
     /// There.
-    At(BrokerId),
+    Available(BrokerId),
     /// Nobody leads, or the leader is not registered (R5.55).
-    Nobody,
+    NoLeader,
     /// It has no endpoint under that listener.
     Unreachable(BrokerId),
 }
 
 /// Who leads a partition, as seen from a listener.
-pub fn leadership(image: &Image, listener: &str, partition: &Partition) -> Leadership {
+pub fn leader_status(image: &Image, listener: &str, partition: &Partition) -> LeaderStatus {
     let Some(leader) = partition.leader else {
-        return Leadership::Nobody;
+        return LeaderStatus::NoLeader;
     };
     match image.brokers.get(&leader) {
-        None => Leadership::Nobody,
-        Some(broker) if broker.endpoint(listener).is_none() => Leadership::Unreachable(leader),
-        Some(_) => Leadership::At(leader),
+        None => LeaderStatus::NoLeader,
+        Some(broker) if broker.endpoint(listener).is_none() => LeaderStatus::Unreachable(leader),
+        Some(_) => LeaderStatus::Available(leader),
     }
 }
 
@@ -46,27 +46,30 @@ pub fn offline_replicas(image: &Image, listener: &str, partition: &Partition) ->
 }
 
 /// Ids as the wire has them.
-pub fn ids(brokers: &[BrokerId]) -> Vec<i32> {
+pub fn broker_ids(brokers: &[BrokerId]) -> Vec<i32> {
     brokers.iter().map(|broker| broker.0).collect()
 }
 
 /// A partition of a topic by the number in a request.
-pub fn numbered(topic: &Topic, index: i32) -> Option<&Partition> {
+pub fn by_index(topic: &Topic, index: i32) -> Option<&Partition> {
     topic.partitions.get(&PartitionIndex(index)).map(AsRef::as_ref)
 }
 
 /// The code for a leader that a client cannot be sent to.
-pub fn leadership_code(leadership: Leadership, knows_listener_errors: KnowsListenerErrors) -> ErrorCode {
-    match (leadership, knows_listener_errors) {
-        (Leadership::At(_), _) => ErrorCode::NONE,
-        (Leadership::Unreachable(_), KnowsListenerErrors::Yes) => ErrorCode::LISTENER_NOT_FOUND,
-        (Leadership::Unreachable(_) | Leadership::Nobody, _) => ErrorCode::LEADER_NOT_AVAILABLE,
+pub fn code_for_leader_status(
+    leadership: LeaderStatus,
+    supports_listener_error: SupportsListenerNotFound,
+) -> ErrorCode {
+    match (leadership, supports_listener_error) {
+        (LeaderStatus::Available(_), _) => ErrorCode::NONE,
+        (LeaderStatus::Unreachable(_), SupportsListenerNotFound::Yes) => ErrorCode::LISTENER_NOT_FOUND,
+        (LeaderStatus::Unreachable(_) | LeaderStatus::NoLeader, _) => ErrorCode::LEADER_NOT_AVAILABLE,
     }
 }
 
 /// Whether the version of a request knows LISTENER_NOT_FOUND (Metadata from 6 on).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KnowsListenerErrors {
+pub enum SupportsListenerNotFound {
     /// It does.
     Yes,
     /// It does not.

@@ -12,10 +12,10 @@ use wire::ErrorCode;
 use wire::batch::BatchHeader;
 
 /// How many are remembered; the batch behind one comes within moments.
-const REMEMBERED: usize = 1024;
+const ENTRIES_MAX: usize = 1024;
 
 /// Refusals that end by themselves.
-const PASSING: [ErrorCode; 5] = [
+const TRANSIENT_ERRORS: [ErrorCode; 5] = [
     ErrorCode::CONCURRENT_TRANSACTIONS,
     ErrorCode::NOT_LEADER_OR_FOLLOWER,
     ErrorCode::NOT_ENOUGH_REPLICAS,
@@ -24,31 +24,31 @@ const PASSING: [ErrorCode; 5] = [
 ];
 
 /// Partition, producer, epoch, sequence. Where two topics agree in all of them, a gap is told one attempt later.
-type Place = (i32, i64, i16, i32);
+type BatchKey = (i32, i64, i16, i32);
 
 /// Where the batch behind each begins, and the code.
 #[derive(Debug, Default)]
-pub struct PutOff(Mutex<VecDeque<(Place, ErrorCode)>>);
+pub struct PipelinedErrors(Mutex<VecDeque<(BatchKey, ErrorCode)>>);
 
-impl PutOff {
+impl PipelinedErrors {
     /// The code to answer for a batch that came to `code`.
-    pub fn told(&self, partition: i32, batch: &BatchHeader, mut code: ErrorCode) -> ErrorCode {
-        let place = |sequence| (partition, batch.producer_id, batch.producer_epoch, sequence);
+    pub fn resolve_error(&self, partition: i32, batch: &BatchHeader, mut code: ErrorCode) -> ErrorCode {
+        let key = |sequence| (partition, batch.producer_id, batch.producer_epoch, sequence);
         if code == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {
-            let mut held = self.0.lock();
-            let before = held
+            let mut entries = self.0.lock();
+            let before = entries
                 .iter()
-                .rposition(|(next, _)| *next == place(batch.base_sequence));
-            code = before.map_or(code, |before| held[before].1);
-            held.retain(|(next, _)| *next != place(batch.base_sequence));
+                .rposition(|(next, _)| *next == key(batch.base_sequence));
+            code = before.map_or(code, |before| entries[before].1);
+            entries.retain(|(next, _)| *next != key(batch.base_sequence));
         }
-        if PASSING.contains(&code) && 0 <= batch.producer_id {
-            let mut held = self.0.lock();
-            if held.len() == REMEMBERED {
-                held.pop_front();
+        if TRANSIENT_ERRORS.contains(&code) && 0 <= batch.producer_id {
+            let mut entries = self.0.lock();
+            if entries.len() == ENTRIES_MAX {
+                entries.pop_front();
             }
-            held.push_back((
-                place(batch.base_sequence.wrapping_add(batch.record_count) & i32::MAX),
+            entries.push_back((
+                key(batch.base_sequence.wrapping_add(batch.record_count) & i32::MAX),
                 code,
             ));
         }

@@ -14,56 +14,56 @@ const TOPICS_MAX: usize = 16;
 
 /// The topics that a connection was let read from and write to.
 #[derive(Debug, Default)]
-pub struct Remembered(Mutex<Held>);
+pub struct AuthorizationCache(Mutex<Entries>);
 
 #[derive(Debug, Default)]
-struct Held {
-    under: Option<Under>,
+struct Entries {
+    version: Option<CacheVersion>,
     allowed: Vec<(Operation, String)>,
     /// Whose place is taken next, once all are.
-    next: usize,
+    next_evicted: usize,
 }
 
 /// What a decision came from.
 #[derive(Clone, Debug)]
-pub struct Under {
+pub struct CacheVersion {
     /// The rules, by where they changed last.
-    pub rules: MetadataOffset,
+    pub acls_offset: MetadataOffset,
     /// The client.
     pub peer: Arc<Peer>,
 }
 
-impl PartialEq for Under {
+impl PartialEq for CacheVersion {
     fn eq(&self, other: &Self) -> bool {
-        self.rules == other.rules && Arc::ptr_eq(&self.peer, &other.peer)
+        self.acls_offset == other.acls_offset && Arc::ptr_eq(&self.peer, &other.peer)
     }
 }
 
-impl Remembered {
+impl AuthorizationCache {
     /// Whether he was allowed this before, and still is.
-    pub fn has(&self, under: &Under, operation: Operation, topic: &str) -> bool {
-        let held = self.0.lock();
-        let mut allowed = held.allowed.iter();
-        held.under.as_ref() == Some(under)
-            && allowed.any(|(known, name)| *known == operation && name == topic)
+    pub fn contains(&self, version: &CacheVersion, operation: Operation, topic: &str) -> bool {
+        let entries = self.0.lock();
+        let mut allowed = entries.allowed.iter();
+        entries.version.as_ref() == Some(version)
+            && allowed.any(|(found, name)| *found == operation && name == topic)
     }
 
     /// He was allowed this.
-    pub fn add(&self, under: Under, operation: Operation, topic: &str) {
-        let mut held = self.0.lock();
-        if held.under.as_ref() != Some(&under) {
-            *held = Held {
-                under: Some(under),
-                ..Held::default()
+    pub fn insert(&self, version: CacheVersion, operation: Operation, topic: &str) {
+        let mut entries = self.0.lock();
+        if entries.version.as_ref() != Some(&version) {
+            *entries = Entries {
+                version: Some(version),
+                ..Entries::default()
             };
         }
         let allowed = (operation, topic.to_owned());
-        if held.allowed.len() < TOPICS_MAX {
-            held.allowed.push(allowed);
+        if entries.allowed.len() < TOPICS_MAX {
+            entries.allowed.push(allowed);
         } else {
-            let next = held.next;
-            held.allowed[next] = allowed;
-            held.next = (next + 1) % TOPICS_MAX;
+            let next = entries.next_evicted;
+            entries.allowed[next] = allowed;
+            entries.next_evicted = (next + 1) % TOPICS_MAX;
         }
     }
 }
@@ -74,47 +74,47 @@ mod tests {
 
     use super::*;
 
-    fn under(rules: i64) -> Under {
+    fn version(acls_offset: i64) -> CacheVersion {
         let peer = Peer {
             principal: Principal::user("alice"),
             node: None,
         };
-        Under {
-            rules: MetadataOffset(rules),
+        CacheVersion {
+            acls_offset: MetadataOffset(acls_offset),
             peer: Arc::new(peer),
         }
     }
 
     #[test]
     fn nothing_is_remembered_under_other_rules_or_for_somebody_else() {
-        let (remembered, before) = (Remembered::default(), under(5));
-        remembered.add(before.clone(), Operation::Read, "orders");
-        assert!(remembered.has(&before, Operation::Read, "orders"));
-        assert!(!remembered.has(&before, Operation::Write, "orders"));
-        assert!(!remembered.has(&before, Operation::Read, "returns"));
+        let (authorization_cache, before) = (AuthorizationCache::default(), version(5));
+        authorization_cache.insert(before.clone(), Operation::Read, "orders");
+        assert!(authorization_cache.contains(&before, Operation::Read, "orders"));
+        assert!(!authorization_cache.contains(&before, Operation::Write, "orders"));
+        assert!(!authorization_cache.contains(&before, Operation::Read, "returns"));
         // The same name, but another login.
-        assert!(!remembered.has(&under(5), Operation::Read, "orders"));
-        let after = Under {
-            rules: MetadataOffset(6),
+        assert!(!authorization_cache.contains(&version(5), Operation::Read, "orders"));
+        let after = CacheVersion {
+            acls_offset: MetadataOffset(6),
             ..before.clone()
         };
-        assert!(!remembered.has(&after, Operation::Read, "orders"));
-        remembered.add(after, Operation::Read, "returns");
-        assert!(!remembered.has(&before, Operation::Read, "orders"));
+        assert!(!authorization_cache.contains(&after, Operation::Read, "orders"));
+        authorization_cache.insert(after, Operation::Read, "returns");
+        assert!(!authorization_cache.contains(&before, Operation::Read, "orders"));
     }
 
     #[test]
     fn the_oldest_of_many_topics_are_forgotten() {
-        let (remembered, under) = (Remembered::default(), under(5));
+        let (authorization_cache, under) = (AuthorizationCache::default(), version(5));
         let topics: Vec<String> = (0..TOPICS_MAX + 3).map(|n| format!("topic-{n}")).collect();
         for topic in &topics {
-            remembered.add(under.clone(), Operation::Write, topic);
+            authorization_cache.insert(under.clone(), Operation::Write, topic);
         }
-        let known = topics
+        let found = topics
             .iter()
-            .map(|topic| remembered.has(&under, Operation::Write, topic));
-        let known: Vec<bool> = known.collect();
-        assert_eq!(known[..3], [false; 3]);
-        assert_eq!(known[3..], [true; TOPICS_MAX]);
+            .map(|topic| authorization_cache.contains(&under, Operation::Write, topic));
+        let found: Vec<bool> = found.collect();
+        assert_eq!(found[..3], [false; 3]);
+        assert_eq!(found[3..], [true; TOPICS_MAX]);
     }
 }

@@ -9,25 +9,25 @@ use tls::Peer;
 
 /// What holds from one login to the next.
 #[derive(Debug)]
-pub struct Session {
+pub struct ClientSession {
     peer: Arc<Peer>,
-    standing: Option<SaslSession>,
+    sasl_session: Option<SaslSession>,
 }
 
-impl Session {
+impl ClientSession {
     /// Of somebody who is known, and need not log in.
-    pub fn of(peer: Peer) -> Session {
-        Session {
+    pub fn new(peer: Peer) -> ClientSession {
+        ClientSession {
             peer: Arc::new(peer),
-            standing: None,
+            sasl_session: None,
         }
     }
 
     /// Of somebody who has logged in.
-    pub fn logged_in(peer: Peer, standing: SaslSession) -> Session {
-        Session {
+    pub fn authenticated(peer: Peer, sasl_session: SaslSession) -> ClientSession {
+        ClientSession {
             peer: Arc::new(peer),
-            standing: Some(standing),
+            sasl_session: Some(sasl_session),
         }
     }
 
@@ -37,7 +37,7 @@ impl Session {
     }
 
     /// What his login left behind, where he needed one.
-    pub fn standing(&self) -> Option<&SaslSession> {
-        self.standing.as_ref()
+    pub fn sasl_session(&self) -> Option<&SaslSession> {
+        self.sasl_session.as_ref()
     }
 }

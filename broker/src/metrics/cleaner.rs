@@ -10,36 +10,36 @@ use parking_lot::Mutex;
 use partition_log::CleanerStats;
 
 /// The counts of the cleaner.
-pub struct CleanerCounts {
+pub struct CleanerMetrics {
     /// Bytes read and written.
     pub io: Counter,
     cleanings: Counter,
     removed: Counter,
     clock: Arc<dyn Clock>,
-    last: Arc<Mutex<Last>>,
+    last: Arc<Mutex<LastRun>>,
 }
 
 /// The last look at the logs, and the last cleaning.
-struct Last {
-    looked_at: Moment,
+struct LastRun {
+    scanned_at: Moment,
     dirtiest_ppm: u32,
     overdue_ms: u64,
     cleaned: CleanerStats,
-    took: Duration,
+    elapsed: Duration,
 }
 
-impl CleanerCounts {
-    pub(super) fn new(metrics: &Metrics, clock: &Arc<dyn Clock>) -> CleanerCounts {
-        let last = Arc::new(Mutex::new(Last {
-            looked_at: clock.now(),
+impl CleanerMetrics {
+    pub(super) fn new(metrics: &Metrics, clock: &Arc<dyn Clock>) -> CleanerMetrics {
+        let last = Arc::new(Mutex::new(LastRun {
+            scanned_at: clock.now(),
             dirtiest_ppm: 0,
             overdue_ms: 0,
             cleaned: CleanerStats::default(),
-            took: Duration::ZERO,
+            elapsed: Duration::ZERO,
         }));
         let (shown, time) = (Arc::clone(&last), Arc::clone(clock));
-        metrics.register_collector(move |gathered| shown.lock().show(time.now(), gathered));
-        CleanerCounts {
+        metrics.register_collector(move |collected| shown.lock().collect(time.now(), collected));
+        CleanerMetrics {
             io: metrics.counter(
                 "kafka_utils_throttler_cleaner_io_total",
                 "Bytes that the log cleaner read and wrote.",
@@ -58,28 +58,28 @@ impl CleanerCounts {
     }
 
     /// The cleaner has looked for logs to clean.
-    pub fn looked(&self, dirtiest_ppm: u32, overdue_ms: u64) {
+    pub fn record_scan(&self, dirtiest_ppm: u32, overdue_ms: u64) {
         let mut last = self.last.lock();
-        (last.looked_at, last.dirtiest_ppm, last.overdue_ms) = (self.clock.now(), dirtiest_ppm, overdue_ms);
+        (last.scanned_at, last.dirtiest_ppm, last.overdue_ms) = (self.clock.now(), dirtiest_ppm, overdue_ms);
     }
 
     /// It has cleaned one.
-    pub fn cleaned(&self, cleaned: &CleanerStats, took: Duration) {
+    pub fn record_cleaning(&self, cleaned: &CleanerStats, elapsed: Duration) {
         self.removed
             .inc_by(cleaned.before_bytes.saturating_sub(cleaned.after_bytes));
         let mut last = self.last.lock();
-        (last.cleaned, last.took) = (*cleaned, took);
+        (last.cleaned, last.elapsed) = (*cleaned, elapsed);
         self.cleanings.inc();
     }
 }
 
-impl Last {
-    fn show(&self, now: Moment, gathered: &mut Collected) {
+impl LastRun {
+    fn collect(&self, now: Moment, collected: &mut Collected) {
         let rows = [
             (
                 "manager_time_since_last_run_ms",
                 "How long ago the cleaner last looked for logs to clean.",
-                now.since(self.looked_at).as_millis() as f64,
+                now.since(self.scanned_at).as_millis() as f64,
             ),
             (
                 "manager_max_dirty_percent",
@@ -94,7 +94,7 @@ impl Last {
             (
                 "_max_clean_time_secs",
                 "How long the last cleaning took.",
-                self.took.as_secs_f64(),
+                self.elapsed.as_secs_f64(),
             ),
             (
                 "_max_buffer_utilization_percent",
@@ -113,7 +113,7 @@ impl Last {
             ),
         ];
         for (name, help, value) in rows {
-            gathered.gauge(&format!("kafka_log_logcleaner{name}"), help, value);
+            collected.gauge(&format!("kafka_log_logcleaner{name}"), help, value);
         }
     }
 }

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use host::Clock;
 use observe::{Counter, DenialLog, LatencyHistogram, Metrics, RejectedConnections};
 
-use super::cleaner::CleanerCounts;
-use super::idle::Work;
-use super::requests::Requests;
-use super::traffic::Traffic;
-use super::transactions::TransactionCounts;
-use super::waiting::Waiting;
+use super::cleaner::CleanerMetrics;
+use super::idle::BusyTime;
+use super::requests::RequestMetrics;
+use super::traffic::BrokerTopicStats;
+use super::transactions::TransactionMetrics;
+use super::waiting::PurgatoryMetrics;
 
 /// Everything that is counted.
 pub struct BrokerMetrics {
@@ -21,37 +21,37 @@ pub struct BrokerMetrics {
     /// For what takes its time.
     pub clock: Arc<dyn Clock>,
     /// Requests and their times.
-    pub requests: Requests,
+    pub requests: RequestMetrics,
     /// Requests that wait.
-    pub waiting: Waiting,
+    pub purgatory: PurgatoryMetrics,
     /// What the lanes do of their time.
-    pub lanes: Work,
+    pub lanes: BusyTime,
     /// Records and bytes, in all and by topic.
-    pub traffic: Arc<Traffic>,
+    pub traffic: Arc<BrokerTopicStats>,
     /// Changes of in-sync sets that this broker, as a leader, brought about.
-    pub in_sync: InSyncCounts,
+    pub isr: IsrMetrics,
     /// How long it took to make a log durable.
     pub syncs: Arc<LatencyHistogram>,
     /// The work of the log cleaner.
-    pub cleaner: CleanerCounts,
+    pub cleaner: CleanerMetrics,
     /// Transactions, and how they ended.
-    pub transactions: TransactionCounts,
+    pub transactions: TransactionMetrics,
     /// Connections accepted so far.
     pub connections: Counter,
     /// Connections that were not let in.
-    pub turned_away: RejectedConnections,
+    pub rejected_connections: RejectedConnections,
     /// What clients asked for and may not do.
     pub denials: DenialLog,
     /// Times at which the controller fenced this broker.
     pub fenced: Counter,
     /// Committed records that were cut off after an unclean election.
-    pub committed_cut: Counter,
+    pub committed_truncated: Counter,
     /// Committed offsets whose time was over.
     pub offset_expirations: Counter,
 }
 
 /// Changes of in-sync sets.
-pub struct InSyncCounts {
+pub struct IsrMetrics {
     /// Sets that shrank.
     pub shrinks: Counter,
     /// Sets that grew.
@@ -71,23 +71,23 @@ impl BrokerMetrics {
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>) -> Arc<BrokerMetrics> {
         let metrics = Metrics::new(Arc::clone(&clock));
-        let of_replicas = |name: &str, help: &str| {
+        let replica_counter = |name: &str, help: &str| {
             metrics.counter(&format!("kafka_server_replicamanager_{name}_total"), help)
         };
         Arc::new(BrokerMetrics {
-            turned_away: RejectedConnections::new(&metrics, Arc::clone(&clock)),
+            rejected_connections: RejectedConnections::new(&metrics, Arc::clone(&clock)),
             denials: DenialLog::new(&metrics, Arc::clone(&clock)),
-            cleaner: CleanerCounts::new(&metrics, &clock),
-            transactions: TransactionCounts::new(&metrics),
+            cleaner: CleanerMetrics::new(&metrics, &clock),
+            transactions: TransactionMetrics::new(&metrics),
             clock,
-            requests: Requests::new(&metrics),
-            waiting: Waiting::new(&metrics),
-            lanes: Work::default(),
-            traffic: Traffic::new(&metrics),
-            in_sync: InSyncCounts {
-                shrinks: of_replicas("isrshrinks", "In-sync sets of led partitions that shrank."),
-                expands: of_replicas("isrexpands", "In-sync sets of led partitions that grew."),
-                failed: of_replicas(
+            requests: RequestMetrics::new(&metrics),
+            purgatory: PurgatoryMetrics::new(&metrics),
+            lanes: BusyTime::default(),
+            traffic: BrokerTopicStats::new(&metrics),
+            isr: IsrMetrics {
+                shrinks: replica_counter("isrshrinks", "In-sync sets of led partitions that shrank."),
+                expands: replica_counter("isrexpands", "In-sync sets of led partitions that grew."),
+                failed: replica_counter(
                     "failedisrupdates",
                     "Proposals of another in-sync set that the controller refused.",
                 ),
@@ -104,7 +104,7 @@ impl BrokerMetrics {
                 "millrace_broker_fenced_total",
                 "Times at which the controller fenced this broker while it served.",
             ),
-            committed_cut: metrics.counter(
+            committed_truncated: metrics.counter(
                 "millrace_broker_committed_records_cut_total",
                 "Committed records that replicas here cut off, because an unclean election had given them up.",
             ),

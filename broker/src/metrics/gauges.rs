@@ -9,10 +9,10 @@ use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeMetrics};
 
-use super::idle::IdleShare;
-use super::partitions::{self, Led};
+use super::idle::IdleRatio;
+use super::partitions::{self, IsrStatus};
 use crate::node::Node;
-use crate::storage::hosted::Hosted;
+use crate::storage::hosted::PartitionHandle;
 
 const LAST_APPLIED: &str = "kafka_server_brokermetadatametrics_last_applied_record_offset";
 /// By so much a transaction is over the longest timeout when no coordinator can be thought to end it (T-11).
@@ -20,48 +20,49 @@ const LATE_AFTER_MS: i64 = 5 * 60 * 1000;
 
 /// Of all partitions here.
 #[derive(Default)]
-struct Replicas {
-    hosted: usize,
-    led: usize,
+struct ReplicaCounts {
+    total: usize,
+    leaders: usize,
     under_replicated: usize,
-    under_min: usize,
-    at_min: usize,
+    under_min_isr: usize,
+    at_min_isr: usize,
     offline: usize,
     reassigning: usize,
     producers: usize,
-    late: usize,
+    late_transactions: usize,
     lag_max: u64,
 }
 
-impl Replicas {
+impl ReplicaCounts {
     /// A transaction is late that held readers up before `late_before_ms`.
-    fn count(&mut self, hosted: &Hosted, late_before_ms: i64) {
-        let seen = hosted.seen.load();
-        let state = &seen.assignment.state;
-        self.hosted += 1;
-        self.producers += hosted.producers.load(Ordering::Relaxed);
-        match seen.view.serving {
+    fn count(&mut self, handle: &PartitionHandle, late_before_ms: i64) {
+        let snapshot = handle.snapshot.load();
+        let state = &snapshot.assignment.state;
+        self.total += 1;
+        self.producers += handle.producers.load(Ordering::Relaxed);
+        match snapshot.view.serving {
             ServingState::Offline => self.offline += 1,
             ServingState::Follower { .. } => {
-                self.lag_max = self.lag_max.max(hosted.lag.load(Ordering::Relaxed));
+                self.lag_max = self.lag_max.max(handle.lag.load(Ordering::Relaxed));
             }
             ServingState::Leader { .. } => {
-                let led = Led::of(&seen.assignment);
-                self.led += 1;
-                self.late += usize::from(hosted.held_since_ms.load(Ordering::Relaxed) < late_before_ms);
-                self.under_replicated += usize::from(led.is_under_replicated);
-                self.under_min += usize::from(led.is_under_min);
-                self.at_min += usize::from(led.is_at_min);
+                let isr_status = IsrStatus::new(&snapshot.assignment);
+                self.leaders += 1;
+                self.late_transactions +=
+                    usize::from(handle.lso_blocked_since_ms.load(Ordering::Relaxed) < late_before_ms);
+                self.under_replicated += usize::from(isr_status.is_under_replicated);
+                self.under_min_isr += usize::from(isr_status.is_under_min_isr);
+                self.at_min_isr += usize::from(isr_status.is_at_min_isr);
                 self.reassigning +=
                     usize::from(!state.adding_replicas.is_empty() || !state.removing_replicas.is_empty());
             }
         }
     }
 
-    fn show(&self, gathered: &mut Collected) {
+    fn collect(&self, collected: &mut Collected) {
         let rows = [
-            ("partitioncount", "Partitions with a replica here.", self.hosted),
-            ("leadercount", "Partitions that this broker leads.", self.led),
+            ("partitioncount", "Partitions with a replica here.", self.total),
+            ("leadercount", "Partitions that this broker leads.", self.leaders),
             (
                 "underreplicatedpartitions",
                 "Led partitions with fewer in-sync replicas than replicas.",
@@ -70,12 +71,12 @@ impl Replicas {
             (
                 "underminisrpartitioncount",
                 "Led partitions with fewer in-sync replicas than min.insync.replicas.",
-                self.under_min,
+                self.under_min_isr,
             ),
             (
                 "atminisrpartitioncount",
                 "Led partitions with exactly min.insync.replicas in sync.",
-                self.at_min,
+                self.at_min_isr,
             ),
             (
                 "offlinereplicacount",
@@ -95,13 +96,13 @@ impl Replicas {
             (
                 "partitionswithlatetransactionscount",
                 "Led partitions with a transaction that is open five minutes longer than transaction.max.timeout.ms.",
-                self.late,
+                self.late_transactions,
             ),
         ];
         for (name, help, count) in rows {
-            gathered.gauge(&format!("kafka_server_replicamanager_{name}"), help, count as f64);
+            collected.gauge(&format!("kafka_server_replicamanager_{name}"), help, count as f64);
         }
-        gathered.gauge_with_labels(
+        collected.gauge_with_labels(
             "kafka_server_replicafetchermanager_maxlag",
             "Committed records of a leader that the follower here that lacks most still lacks.",
             &[("clientId", "Replica")],
@@ -111,86 +112,88 @@ impl Replicas {
 }
 
 /// Shows the state of a node for as long as it lives. Must be called inside the runtime that serves its connections.
-pub fn gauges(metrics: &Metrics, node: &Arc<Node>) {
-    show_idle(metrics, node);
+pub fn register_gauges(metrics: &Metrics, node: &Arc<Node>) {
+    register_idle_gauges(metrics, node);
     metrics.add_alias(
         LAST_APPLIED,
         "kafka_server_broker_metadata_metrics_last_applied_record_offset",
     );
     let node: Weak<Node> = Arc::downgrade(node);
-    metrics.register_collector(move |gathered| {
+    metrics.register_collector(move |collected| {
         if let Some(node) = node.upgrade() {
-            gather(&node, gathered);
+            collect(&node, collected);
         }
     });
 }
 
 /// Connections are served by the threads of the runtime, what they ask of logs by the lanes: as in Kafka network
 /// threads stand before request handlers.
-fn show_idle(metrics: &Metrics, node: &Arc<Node>) {
-    let (clock, counts) = (Arc::clone(&node.clock), Arc::clone(&node.metrics));
+fn register_idle_gauges(metrics: &Metrics, node: &Arc<Node>) {
+    let (clock, counters) = (Arc::clone(&node.clock), Arc::clone(&node.metrics));
     let runtime = Handle::current().metrics();
-    let shares = Mutex::new((IdleShare::new(clock.now()), IdleShare::new(clock.now())));
+    let shares = Mutex::new((IdleRatio::new(clock.now()), IdleRatio::new(clock.now())));
     // The counts hold what gathers them: they must not be held in turn.
-    let counts = Arc::downgrade(&counts);
-    metrics.register_collector(move |gathered| {
-        let Some(counts) = counts.upgrade() else { return };
+    let counters = Arc::downgrade(&counters);
+    metrics.register_collector(move |collected| {
+        let Some(counters) = counters.upgrade() else {
+            return;
+        };
         let (network, handlers) = &mut *shares.lock();
         let now = clock.now();
-        gathered.gauge(
+        collected.gauge(
             "kafka_network_socketserver_networkprocessoravgidle_percent",
             "The share of their time, 0 to 1, that the threads that serve connections have nothing to do.",
-            network.look(now, at_work(&runtime)),
+            network.sample(now, busy_time(&runtime)),
         );
-        gathered.gauge(
+        collected.gauge(
             "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
             "The share of their time, 0 to 1, that the threads that own the logs have nothing to do.",
-            handlers.look(now, counts.lanes.seen()),
+            handlers.sample(now, counters.lanes.snapshot()),
         );
     });
 }
 
 /// The threads of a runtime, and how long they have all been at work.
-fn at_work(runtime: &RuntimeMetrics) -> (usize, Duration) {
+fn busy_time(runtime: &RuntimeMetrics) -> (usize, Duration) {
     let threads = runtime.num_workers();
     let busy = (0..threads).map(|thread| runtime.worker_total_busy_duration(thread));
     (threads, busy.sum())
 }
 
-fn gather(node: &Node, gathered: &mut Collected) {
-    let mut replicas = Replicas::default();
-    let hosted = node.partitions.all();
+fn collect(node: &Node, collected: &mut Collected) {
+    let mut replicas = ReplicaCounts::default();
+    let handle = node.partitions.all();
     let late_before_ms =
         node.clock.wall().0 - node.config.integer("transaction.max.timeout.ms") - LATE_AFTER_MS;
-    hosted
+    handle
         .iter()
-        .for_each(|hosted| replicas.count(hosted, late_before_ms));
-    replicas.show(gathered);
-    partitions::show(&hosted, gathered);
-    of_dirs(node, gathered);
-    gathered.gauge(
+        .for_each(|handle| replicas.count(handle, late_before_ms));
+    replicas.collect(collected);
+    partitions::collect(&handle, collected);
+    collect_log_dirs(node, collected);
+    collected.gauge(
         "kafka_log_logmanager_remaininglogstorecover",
         "Logs that were not closed in order and are not recovered yet.",
-        node.dirs.recovery().left() as f64,
+        node.dirs.recovery().remaining() as f64,
     );
     let (sessions, partitions) = node.fetch_sessions.size();
-    gathered.gauge(
+    collected.gauge(
         "kafka_server_fetchsessioncache_numincrementalfetchsessions",
         "Fetch sessions that are kept.",
         sessions as f64,
     );
-    gathered.gauge(
+    collected.gauge(
         "kafka_server_fetchsessioncache_numincrementalfetchpartitionscached",
         "Partitions in all fetch sessions.",
         partitions as f64,
     );
-    gathered.gauge(
+    collected.gauge(
         "kafka_server_socket_server_metrics_connection_count",
         "Connections that are open.",
         node.connections.count() as f64,
     );
-    for (quota, count) in node.quotas.throttled() {
-        gathered.gauge_with_labels(
+    for (quota, count) in node.quotas.throttled_counts() {
+        collected.gauge_with_labels(
             "millrace_throttled_clients",
             "Users and client ids that took more than their quota gives and are to wait just now.",
             &[("quota", quota.name())],
@@ -198,7 +201,7 @@ fn gather(node: &Node, gathered: &mut Collected) {
         );
     }
     let image = node.published.load();
-    gathered.gauge(
+    collected.gauge(
         LAST_APPLIED,
         "The last metadata offset that answers are made from.",
         (image.image.next_offset.0 - 1) as f64,
@@ -206,40 +209,40 @@ fn gather(node: &Node, gathered: &mut Collected) {
 }
 
 /// Asks the disks.
-fn of_dirs(node: &Node, gathered: &mut Collected) {
-    gathered.gauge(
+fn collect_log_dirs(node: &Node, collected: &mut Collected) {
+    collected.gauge(
         "kafka_log_logmanager_offlinelogdirectorycount",
         "Log directories that do not work any more.",
-        node.dirs.failed().len() as f64,
+        node.dirs.offline_dirs().len() as f64,
     );
-    gathered.gauge(
+    collected.gauge(
         "kafka_log_logmanager_cordonedlogdirectorycount",
         "Log directories that get no new replicas.",
-        node.cordoned(&node.published.load().image).len() as f64,
+        node.cordoned_dirs(&node.published.load().image).len() as f64,
     );
     let uncleanable = node.uncleanable.lock().clone();
-    for (dir, standing) in node.dirs.standings() {
-        let path = standing.path.display().to_string();
+    for (dir, status) in node.dirs.statuses() {
+        let path = status.path.display().to_string();
         let mut gauge = |name: &str, help: &str, value: f64| {
-            gathered.gauge_with_labels(name, help, &[("logDirectory", &path)], value);
+            collected.gauge_with_labels(name, help, &[("logDirectory", &path)], value);
         };
         gauge(
             "kafka_log_logmanager_logdirectoryoffline",
             "1 where the directory does not work any more.",
-            f64::from(u8::from(standing.space.is_none())),
+            f64::from(u8::from(status.space.is_none())),
         );
-        let here = || uncleanable.values().filter(|log| log.dir == dir);
+        let in_dir = || uncleanable.values().filter(|log| log.dir == dir);
         gauge(
             "kafka_log_logcleanermanager_uncleanable_partitions_count",
             "Logs in the directory whose last cleaning failed.",
-            here().count() as f64,
+            in_dir().count() as f64,
         );
         gauge(
             "kafka_log_logcleanermanager_uncleanable_bytes",
             "What waits to be cleaned in them.",
-            here().map(|log| log.dirty_bytes).sum::<u64>() as f64,
+            in_dir().map(|log| log.dirty_bytes).sum::<u64>() as f64,
         );
-        let Some(space) = standing.space else { continue };
+        let Some(space) = status.space else { continue };
         gauge(
             "millrace_log_directory_usable_bytes",
             "What may still be written to the disk of the directory.",

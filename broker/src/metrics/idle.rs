@@ -6,29 +6,29 @@ use std::time::Duration;
 use ids::Moment;
 
 /// Shorter stretches than this are not judged: the next look is told what the last one was.
-const STRETCH_MIN: Duration = Duration::from_secs(1);
+const SAMPLE_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// How long the threads of a kind have been at work.
 #[derive(Debug, Default)]
-pub struct Work {
+pub struct BusyTime {
     threads: AtomicUsize,
     busy_ns: AtomicU64,
 }
 
-impl Work {
+impl BusyTime {
     /// One thread more does it.
-    pub fn joined(&self) {
+    pub fn add_thread(&self) {
         self.threads.fetch_add(1, Ordering::Relaxed);
     }
 
     /// One of them was at work for so long.
-    pub fn worked(&self, time: Duration) {
+    pub fn record(&self, time: Duration) {
         let time = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
         self.busy_ns.fetch_add(time, Ordering::Relaxed);
     }
 
     /// How many threads do it, and for how long they have all been at work.
-    pub fn seen(&self) -> (usize, Duration) {
+    pub fn snapshot(&self) -> (usize, Duration) {
         let busy = Duration::from_nanos(self.busy_ns.load(Ordering::Relaxed));
         (self.threads.load(Ordering::Relaxed), busy)
     }
@@ -36,33 +36,33 @@ impl Work {
 
 /// The idle share of some threads between two looks.
 #[derive(Debug)]
-pub struct IdleShare {
-    looked: Moment,
+pub struct IdleRatio {
+    sampled_at: Moment,
     busy: Duration,
-    share: f64,
+    ratio: f64,
 }
 
-impl IdleShare {
+impl IdleRatio {
     /// Nobody has worked yet.
-    pub fn new(now: Moment) -> IdleShare {
-        IdleShare {
-            looked: now,
+    pub fn new(now: Moment) -> IdleRatio {
+        IdleRatio {
+            sampled_at: now,
             busy: Duration::ZERO,
-            share: 1.0,
+            ratio: 1.0,
         }
     }
 
     /// From 0, all busy all the time, to 1, since the last look; `busy` is the time that `threads` spent at work so far.
-    pub fn look(&mut self, now: Moment, (threads, busy): (usize, Duration)) -> f64 {
-        let stretch = now.since(self.looked);
-        if STRETCH_MIN <= stretch && 0 < threads {
+    pub fn sample(&mut self, now: Moment, (threads, busy): (usize, Duration)) -> f64 {
+        let elapsed = now.since(self.sampled_at);
+        if SAMPLE_INTERVAL_MIN <= elapsed && 0 < threads {
             let worked = busy.saturating_sub(self.busy).as_secs_f64();
             // Work is counted when it is done, also what began before the last look.
-            self.share = (1.0 - worked / (stretch.as_secs_f64() * threads as f64)).clamp(0.0, 1.0);
-            self.looked = now;
+            self.ratio = (1.0 - worked / (elapsed.as_secs_f64() * threads as f64)).clamp(0.0, 1.0);
+            self.sampled_at = now;
             self.busy = busy;
         }
-        self.share
+        self.ratio
     }
 }
 
@@ -76,36 +76,36 @@ mod tests {
 
     #[test]
     fn the_share_is_of_all_threads_since_the_last_look() {
-        let work = Work::default();
-        let mut idle = IdleShare::new(at(0));
-        work.joined();
-        work.joined();
-        work.worked(Duration::from_secs(2));
-        assert_eq!(idle.look(at(4_000), work.seen()), 0.75);
-        work.worked(Duration::from_secs(1));
-        assert_eq!(idle.look(at(5_000), work.seen()), 0.5);
-        assert_eq!(idle.look(at(6_000), work.seen()), 1.0);
+        let work = BusyTime::default();
+        let mut idle = IdleRatio::new(at(0));
+        work.add_thread();
+        work.add_thread();
+        work.record(Duration::from_secs(2));
+        assert_eq!(idle.sample(at(4_000), work.snapshot()), 0.75);
+        work.record(Duration::from_secs(1));
+        assert_eq!(idle.sample(at(5_000), work.snapshot()), 0.5);
+        assert_eq!(idle.sample(at(6_000), work.snapshot()), 1.0);
     }
 
     #[test]
     fn a_look_too_soon_is_told_the_last_share_and_its_time_counts_at_the_next() {
-        let work = Work::default();
-        let mut idle = IdleShare::new(at(0));
-        work.joined();
-        work.worked(Duration::from_secs(1));
-        assert_eq!(idle.look(at(2_000), work.seen()), 0.5);
-        work.worked(Duration::from_millis(500));
-        assert_eq!(idle.look(at(2_500), work.seen()), 0.5);
-        assert_eq!(idle.look(at(4_000), work.seen()), 0.75);
+        let work = BusyTime::default();
+        let mut idle = IdleRatio::new(at(0));
+        work.add_thread();
+        work.record(Duration::from_secs(1));
+        assert_eq!(idle.sample(at(2_000), work.snapshot()), 0.5);
+        work.record(Duration::from_millis(500));
+        assert_eq!(idle.sample(at(2_500), work.snapshot()), 0.5);
+        assert_eq!(idle.sample(at(4_000), work.snapshot()), 0.75);
     }
 
     #[test]
     fn work_that_began_before_the_last_look_makes_no_share_below_nothing() {
-        let work = Work::default();
-        let mut idle = IdleShare::new(at(0));
-        work.joined();
-        idle.look(at(1_000), work.seen());
-        work.worked(Duration::from_secs(2));
-        assert_eq!(idle.look(at(2_000), work.seen()), 0.0);
+        let work = BusyTime::default();
+        let mut idle = IdleRatio::new(at(0));
+        work.add_thread();
+        idle.sample(at(1_000), work.snapshot());
+        work.record(Duration::from_secs(2));
+        assert_eq!(idle.sample(at(2_000), work.snapshot()), 0.0);
     }
 }

@@ -6,37 +6,37 @@ use observe::{Counter, Metrics};
 
 /// How logins went.
 #[derive(Clone)]
-pub struct Logins {
+pub struct AuthenticationMetrics {
     /// Of those who came.
-    pub first: Results,
+    pub authentication: AuthCounters,
     /// Of those who were in, and logged in again on the same connection.
-    pub again: Results,
+    pub reauthentication: AuthCounters,
     /// Connections that ended because their login had.
     pub expired: Counter,
 }
 
 /// Those that succeeded and those that did not.
 #[derive(Clone)]
-pub struct Results {
+pub struct AuthCounters {
     /// Somebody was in.
     pub successful: Counter,
     /// Somebody was turned away.
     pub failed: Counter,
 }
 
-impl Logins {
+impl AuthenticationMetrics {
     /// None yet. Each listener is asked for once.
-    pub fn new(metrics: &Metrics, listener: &str) -> Logins {
+    pub fn new(metrics: &Metrics, listener: &str) -> AuthenticationMetrics {
         let counter = |name: &str, help: &str| {
             let name = format!("kafka_server_socket_server_metrics_{name}_total");
             metrics.counter_with_label(&name, help, ("listener", listener))
         };
-        Logins {
-            first: Results {
+        AuthenticationMetrics {
+            authentication: AuthCounters {
                 successful: counter("successful_authentication", "Clients that logged in."),
                 failed: counter("failed_authentication", "Clients that did not succeed in it."),
             },
-            again: Results {
+            reauthentication: AuthCounters {
                 successful: counter(
                     "successful_reauthentication",
                     "Clients that logged in again on an open connection.",

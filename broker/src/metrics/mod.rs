@@ -22,10 +22,10 @@ mod waiting;
 mod watched;
 
 pub use counts::BrokerMetrics;
-pub use gauges::gauges;
-pub use logins::{Logins, Results};
-pub use requests::{AskedBy, Sent, Stages};
-pub use stage_clock::Appending;
-pub use traffic::TopicTraffic;
-pub use waiting::WaitCount;
-pub use watched::{Health, State, Watch};
+pub use gauges::register_gauges;
+pub use logins::{AuthCounters, AuthenticationMetrics};
+pub use requests::{RequestTimings, Requester, SentResponse};
+pub use stage_clock::AppendTimings;
+pub use traffic::TopicMetrics;
+pub use waiting::GaugeGuard;
+pub use watched::{BrokerMonitor, Health, HealthStatus};

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use broker_core::replica::{ReplicaAssignment, ServingState};
 use observe::Collected;
 
-use crate::storage::hosted::Hosted;
+use crate::storage::hosted::PartitionHandle;
 
 /// Partitions that are shown by name.
-const PARTITIONS_SHOWN: usize = 200;
+const LABELED_PARTITIONS_MAX: usize = 200;
 
 /// The names and what they say. Who has more of an earlier one is named first.
 const SERIES: [(&str, &str); 7] = [
@@ -43,47 +43,47 @@ const SERIES: [(&str, &str); 7] = [
 
 /// How a partition stands, as its leader sees it.
 #[derive(Default)]
-pub struct Led {
+pub struct IsrStatus {
     /// Fewer are in sync than it has replicas; those that are on their way while it is moved are not missed.
     pub is_under_replicated: bool,
     /// Fewer than `min.insync.replicas` are.
-    pub is_under_min: bool,
+    pub is_under_min_isr: bool,
     /// Exactly so many are.
-    pub is_at_min: bool,
+    pub is_at_min_isr: bool,
     replicas: usize,
-    in_sync: usize,
+    isr_size: usize,
 }
 
-impl Led {
+impl IsrStatus {
     /// Of a partition that this broker leads.
-    pub fn of(assignment: &ReplicaAssignment) -> Led {
+    pub fn new(assignment: &ReplicaAssignment) -> IsrStatus {
         let (state, min) = (&assignment.state, assignment.min_isr.0);
-        let (replicas, in_sync) = (state.replicas.len(), state.isr.len());
-        Led {
-            is_under_replicated: in_sync < replicas.saturating_sub(state.adding_replicas.len()),
-            is_under_min: in_sync < min,
-            is_at_min: in_sync == min,
+        let (replicas, isr_size) = (state.replicas.len(), state.isr.len());
+        IsrStatus {
+            is_under_replicated: isr_size < replicas.saturating_sub(state.adding_replicas.len()),
+            is_under_min_isr: isr_size < min,
+            is_at_min_isr: isr_size == min,
             replicas,
-            in_sync,
+            isr_size,
         }
     }
 }
 
 /// In the order of [`SERIES`].
-fn figures(hosted: &Hosted) -> [u64; SERIES.len()] {
-    let (seen, bounds) = (hosted.seen.load(), hosted.log.bounds());
-    let led = match seen.view.serving {
-        ServingState::Leader { .. } => Led::of(&seen.assignment),
-        ServingState::Follower { .. } | ServingState::Offline => Led::default(),
+fn series_values(handle: &PartitionHandle) -> [u64; SERIES.len()] {
+    let (snapshot, bounds) = (handle.snapshot.load(), handle.log.bounds());
+    let status = match snapshot.view.serving {
+        ServingState::Leader { .. } => IsrStatus::new(&snapshot.assignment),
+        ServingState::Follower { .. } | ServingState::Offline => IsrStatus::default(),
     };
     [
-        led.is_under_min.into(),
-        led.is_under_replicated.into(),
-        hosted.log.size_bytes(),
-        led.is_at_min.into(),
-        led.replicas as u64,
-        led.in_sync as u64,
-        if led.replicas == 0 {
+        status.is_under_min_isr.into(),
+        status.is_under_replicated.into(),
+        handle.log.size_bytes(),
+        status.is_at_min_isr.into(),
+        status.replicas as u64,
+        status.isr_size as u64,
+        if status.replicas == 0 {
             0
         } else {
             bounds.high_watermark.0.abs_diff(bounds.last_stable.0)
@@ -92,18 +92,21 @@ fn figures(hosted: &Hosted) -> [u64; SERIES.len()] {
 }
 
 /// Shows the partitions with a replica here.
-pub fn show(hosted: &[Arc<Hosted>], gathered: &mut Collected) {
-    let mut rows: Vec<_> = hosted.iter().map(|hosted| (figures(hosted), hosted)).collect();
+pub fn collect(handle: &[Arc<PartitionHandle>], collected: &mut Collected) {
+    let mut rows: Vec<_> = handle
+        .iter()
+        .map(|handle| (series_values(handle), handle))
+        .collect();
     // By id among equals, so that the same are named at each look.
-    rows.sort_unstable_by_key(|(figures, hosted)| (Reverse(*figures), hosted.id));
-    let (named, others) = rows.split_at(rows.len().min(PARTITIONS_SHOWN));
-    for (place, (name, help)) in SERIES.into_iter().enumerate() {
-        let rest: u64 = others.iter().map(|(figures, _)| figures[place]).sum();
-        gathered.gauge(name, help, rest as f64);
-        for (figures, hosted) in named {
-            let partition = hosted.name.partition.to_string();
-            let labels = [("topic", hosted.name.topic.as_str()), ("partition", &partition)];
-            gathered.gauge_with_labels(name, help, &labels, figures[place] as f64);
+    rows.sort_unstable_by_key(|(values, handle)| (Reverse(*values), handle.id));
+    let (named, others) = rows.split_at(rows.len().min(LABELED_PARTITIONS_MAX));
+    for (index, (name, help)) in SERIES.into_iter().enumerate() {
+        let rest: u64 = others.iter().map(|(values, _)| values[index]).sum();
+        collected.gauge(name, help, rest as f64);
+        for (values, handle) in named {
+            let partition = handle.name.partition.to_string();
+            let labels = [("topic", handle.name.topic.as_str()), ("partition", &partition)];
+            collected.gauge_with_labels(name, help, &labels, values[index] as f64);
         }
     }
 }

@@ -15,7 +15,7 @@ use ids::Moment;
 use observe::{Collected, LatencyHistogram, LatencyHistogramVec, Metrics};
 use wire::{ApiKey, ApiVersion, ErrorCode, ErrorCounts};
 
-use super::stage_clock::{Appending, Passage, StageClock};
+use super::stage_clock::{AppendTimings, ProduceStageMetrics, ProduceTimings};
 
 /// Versions that are told apart; no API has more.
 const VERSIONS: usize = 32;
@@ -24,7 +24,7 @@ const ERRORS: &str = "kafka_network_requestmetrics_errors_total";
 
 /// Whose fetch it was: Kafka shows the two apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AskedBy {
+pub enum Requester {
     /// A client.
     Client,
     /// A replica on another broker.
@@ -33,7 +33,7 @@ pub enum AskedBy {
 
 /// When a request reached which stage.
 #[derive(Clone, Copy, Debug)]
-pub struct Stages {
+pub struct RequestTimings {
     /// What is asked.
     pub api: ApiKey,
     /// In which version.
@@ -45,52 +45,52 @@ pub struct Stages {
     /// Its handler was called.
     pub started: Option<Moment>,
     /// This broker had done its part.
-    pub left: Option<Moment>,
+    pub local_done: Option<Moment>,
     /// Its answer was there.
-    pub ended: Option<Moment>,
+    pub completed: Option<Moment>,
     /// Who asked, as far as its answer tells.
-    pub asked_by: AskedBy,
+    pub requester: Requester,
     /// What the lanes did for it, where it is a Produce that is acknowledged.
-    pub appending: Option<Appending>,
+    pub append_timings: Option<AppendTimings>,
 }
 
-impl Stages {
+impl RequestTimings {
     /// A request whose frame is here.
-    pub fn arrived(api: ApiKey, version: ApiVersion, now: Moment) -> Stages {
-        Stages {
+    pub fn arrived(api: ApiKey, version: ApiVersion, now: Moment) -> RequestTimings {
+        RequestTimings {
             api,
             version,
             first_byte: now,
             arrived: now,
             started: None,
-            left: None,
-            ended: None,
-            asked_by: AskedBy::Client,
-            appending: None,
+            local_done: None,
+            completed: None,
+            requester: Requester::Client,
+            append_timings: None,
         }
     }
 
     /// How long this broker was at it, without waiting for others.
-    pub fn local(&self) -> Duration {
-        let (started, left, _) = self.handled();
-        left.since(started)
+    pub fn local_time(&self) -> Duration {
+        let (started, local_done, _) = self.handler_instants();
+        local_done.since(started)
     }
 
     /// When its handler was called, had done its part, and ended.
-    fn handled(&self) -> (Moment, Moment, Moment) {
+    fn handler_instants(&self) -> (Moment, Moment, Moment) {
         let started = self.started.unwrap_or(self.arrived);
-        let ended = self.ended.unwrap_or(started);
-        (started, self.left.unwrap_or(ended).min(ended), ended)
+        let ended = self.completed.unwrap_or(started);
+        (started, self.local_done.unwrap_or(ended).min(ended), ended)
     }
 }
 
 /// The answer as it was sent.
 #[derive(Clone, Copy, Debug)]
-pub struct Sent<'a> {
+pub struct SentResponse<'a> {
     /// Its first byte was given to the socket.
-    pub began: Moment,
+    pub started: Moment,
     /// And its last one.
-    pub ended: Moment,
+    pub finished: Moment,
     /// The error codes in it.
     pub errors: &'a ErrorCounts,
     /// For how long the client is to wait after it.
@@ -101,7 +101,7 @@ pub struct Sent<'a> {
 type ErrorTotals = Box<[AtomicU64]>;
 
 /// The times of one kind of request.
-struct Kind {
+struct RequestHistograms {
     total: Arc<LatencyHistogram>,
     queue: Arc<LatencyHistogram>,
     local: Arc<LatencyHistogram>,
@@ -110,7 +110,7 @@ struct Kind {
     send: Arc<LatencyHistogram>,
 }
 
-struct Groups {
+struct HistogramFamilies {
     total: LatencyHistogramVec,
     queue: LatencyHistogramVec,
     local: LatencyHistogramVec,
@@ -120,9 +120,9 @@ struct Groups {
     throttle: LatencyHistogramVec,
 }
 
-impl Groups {
-    fn kind(&self, name: &str) -> Kind {
-        Kind {
+impl HistogramFamilies {
+    fn for_request(&self, name: &str) -> RequestHistograms {
+        RequestHistograms {
             total: self.total.with_label(name),
             queue: self.queue.with_label(name),
             local: self.local.with_label(name),
@@ -134,35 +134,39 @@ impl Groups {
 }
 
 /// All requests.
-pub struct Requests {
-    groups: Groups,
-    stage_clock: StageClock,
+pub struct RequestMetrics {
+    families: HistogramFamilies,
+    produce_stages: ProduceStageMetrics,
     /// By key; made when the first of its kind comes.
-    kinds: Vec<OnceLock<Kind>>,
-    of_clients: OnceLock<Kind>,
-    of_followers: OnceLock<Kind>,
+    by_api: Vec<OnceLock<RequestHistograms>>,
+    consumer_fetch: OnceLock<RequestHistograms>,
+    follower_fetch: OnceLock<RequestHistograms>,
     /// By key, then version.
     counts: Arc<Vec<[AtomicU64; VERSIONS]>>,
     /// By key; made with the first answer of its kind.
     errors: Arc<Vec<OnceLock<ErrorTotals>>>,
 }
 
-impl Requests {
-    pub(super) fn new(metrics: &Metrics) -> Requests {
+impl RequestMetrics {
+    pub(super) fn new(metrics: &Metrics) -> RequestMetrics {
         let times = |name: &str, help: &str| {
             let name = format!("kafka_network_requestmetrics_{name}");
             metrics.histogram_vec(&name, &format!("{help}, in milliseconds."), "request")
         };
-        let kinds = ApiKey::ALL.iter().map(|api| place(*api) + 1).max().unwrap_or(0);
+        let kinds = ApiKey::ALL
+            .iter()
+            .map(|api| api_index(*api) + 1)
+            .max()
+            .unwrap_or(0);
         let none = || std::array::from_fn(|_| AtomicU64::new(0));
-        let counts: Arc<Vec<_>> = Arc::new((0..kinds).map(|_| none()).collect());
-        let counted = Arc::clone(&counts);
-        metrics.register_collector(move |gathered| gather(&counted, gathered));
+        let counters: Arc<Vec<_>> = Arc::new((0..kinds).map(|_| none()).collect());
+        let counted = Arc::clone(&counters);
+        metrics.register_collector(move |collected| collect(&counted, collected));
         let errors: Arc<Vec<_>> = Arc::new((0..kinds).map(|_| OnceLock::new()).collect());
         let counted = Arc::clone(&errors);
-        metrics.register_collector(move |gathered| gather_errors(&counted, gathered));
-        Requests {
-            groups: Groups {
+        metrics.register_collector(move |collected| collect_errors(&counted, collected));
+        RequestMetrics {
+            families: HistogramFamilies {
                 total: times("totaltimems", "From the whole request to the sent answer"),
                 queue: times(
                     "requestqueuetimems",
@@ -180,108 +184,117 @@ impl Requests {
                     "For how long clients over a quota were told to wait; others are not counted",
                 ),
             },
-            stage_clock: StageClock::new(metrics),
-            kinds: (0..kinds).map(|_| OnceLock::new()).collect(),
-            of_clients: OnceLock::new(),
-            of_followers: OnceLock::new(),
-            counts,
+            produce_stages: ProduceStageMetrics::new(metrics),
+            by_api: (0..kinds).map(|_| OnceLock::new()).collect(),
+            consumer_fetch: OnceLock::new(),
+            follower_fetch: OnceLock::new(),
+            counts: counters,
             errors,
         }
     }
 
     /// A request was answered, or needed no answer.
-    pub fn done(&self, stages: &Stages, sent: Option<&Sent<'_>>) {
-        let place = place(stages.api);
-        let version = usize::try_from(stages.version.0).unwrap_or(0).min(VERSIONS - 1);
-        self.counts[place][version].fetch_add(1, Ordering::Relaxed);
+    pub fn record(&self, timings: &RequestTimings, sent: Option<&SentResponse<'_>>) {
+        let slot = api_index(timings.api);
+        let version = usize::try_from(timings.version.0).unwrap_or(0).min(VERSIONS - 1);
+        self.counts[slot][version].fetch_add(1, Ordering::Relaxed);
         if let Some(sent) = sent {
-            self.count_errors(place, sent.errors);
+            self.count_errors(slot, sent.errors);
             if !sent.throttle.is_zero() {
-                self.groups
+                self.families
                     .throttle
-                    .with_label(stages.api.name())
+                    .with_label(timings.api.name())
                     .record(sent.throttle);
             }
         }
-        self.note(
-            self.kinds[place].get_or_init(|| self.groups.kind(stages.api.name())),
-            stages,
+        self.record_timings(
+            self.by_api[slot].get_or_init(|| self.families.for_request(timings.api.name())),
+            timings,
             sent,
         );
-        if stages.api == ApiKey::Fetch {
-            let (kind, name) = match stages.asked_by {
-                AskedBy::Client => (&self.of_clients, "FetchConsumer"),
-                AskedBy::Follower => (&self.of_followers, "FetchFollower"),
+        if timings.api == ApiKey::Fetch {
+            let (histograms, name) = match timings.requester {
+                Requester::Client => (&self.consumer_fetch, "FetchConsumer"),
+                Requester::Follower => (&self.follower_fetch, "FetchFollower"),
             };
-            self.note(kind.get_or_init(|| self.groups.kind(name)), stages, sent);
+            self.record_timings(
+                histograms.get_or_init(|| self.families.for_request(name)),
+                timings,
+                sent,
+            );
         }
     }
 
-    fn count_errors(&self, place: usize, errors: &ErrorCounts) {
+    fn count_errors(&self, slot: usize, errors: &ErrorCounts) {
         let none = || ErrorCode::ALL.iter().map(|_| AtomicU64::new(0)).collect();
-        let totals = self.errors[place].get_or_init(none);
+        let totals = self.errors[slot].get_or_init(none);
         for (code, count) in errors.iter() {
-            if let Some(total) = place_of(code).and_then(|place| totals.get(place)) {
+            if let Some(total) = error_index(code).and_then(|slot| totals.get(slot)) {
                 total.fetch_add(u64::from(count), Ordering::Relaxed);
             }
         }
     }
 
-    fn note(&self, kind: &Kind, stages: &Stages, sent: Option<&Sent<'_>>) {
-        let (started, left, ended) = stages.handled();
-        let (sending, sent) = sent.map_or((ended, ended), |sent| (sent.began, sent.ended));
-        kind.total.record(sent.since(stages.arrived));
-        kind.queue.record(started.since(stages.arrived));
-        kind.local.record(left.since(started));
-        kind.remote.record(ended.since(left));
-        kind.response_queue.record(sending.since(ended));
-        kind.send.record(sent.since(sending));
-        if let Some(appending) = stages.appending {
-            self.stage_clock.passed(&Passage {
-                first_byte: stages.first_byte,
-                whole: stages.arrived,
+    fn record_timings(
+        &self,
+        histograms: &RequestHistograms,
+        timings: &RequestTimings,
+        sent: Option<&SentResponse<'_>>,
+    ) {
+        let (started, local_done, ended) = timings.handler_instants();
+        let (sending, sent) = sent.map_or((ended, ended), |sent| (sent.started, sent.finished));
+        histograms.total.record(sent.since(timings.arrived));
+        histograms.queue.record(started.since(timings.arrived));
+        histograms.local.record(local_done.since(started));
+        histograms.remote.record(ended.since(local_done));
+        histograms.response_queue.record(sending.since(ended));
+        histograms.send.record(sent.since(sending));
+        if let Some(append_timings) = timings.append_timings {
+            self.produce_stages.record(&ProduceTimings {
+                first_byte: timings.first_byte,
+                received: timings.arrived,
                 started,
-                appending,
-                appended: left,
+                append_timings,
+                appended: local_done,
                 sent,
             });
         }
     }
 }
 
-fn place(api: ApiKey) -> usize {
+fn api_index(api: ApiKey) -> usize {
     usize::try_from(api.code()).expect("keys are not negative")
 }
 
 /// Where a code stands among all codes, which are in order.
-fn place_of(code: ErrorCode) -> Option<usize> {
+fn error_index(code: ErrorCode) -> Option<usize> {
     ErrorCode::ALL.binary_search(&code).ok()
 }
 
 /// Only what was answered at least once is shown; `NONE` stands beside the errors, as in Kafka.
-fn gather_errors(totals: &[OnceLock<ErrorTotals>], gathered: &mut Collected) {
+fn collect_errors(totals: &[OnceLock<ErrorTotals>], collected: &mut Collected) {
     for api in ApiKey::ALL {
-        let Some(totals) = totals[place(*api)].get() else {
+        let Some(totals) = totals[api_index(*api)].get() else {
             continue;
         };
         for (code, total) in ErrorCode::ALL.iter().zip(totals) {
             let (count, name) = (total.load(Ordering::Relaxed), code.name().unwrap_or_default());
             if 0 < count {
                 let labels = [("request", api.name()), ("error", name)];
-                gathered.counter_with_labels(ERRORS, "Error codes in answers.", &labels, count);
+                collected.counter_with_labels(ERRORS, "Error codes in answers.", &labels, count);
             }
         }
     }
 }
 
 /// Only what was asked for at least once is shown.
-fn gather(counts: &[[AtomicU64; VERSIONS]], gathered: &mut Collected) {
+fn collect(counters: &[[AtomicU64; VERSIONS]], collected: &mut Collected) {
     for api in ApiKey::ALL {
-        for (version, count) in counts[place(*api)].iter().enumerate() {
+        for (version, count) in counters[api_index(*api)].iter().enumerate() {
             let count = count.load(Ordering::Relaxed);
             if 0 < count {
                 let labels = [("request", api.name()), ("version", &version.to_string())];
-                gathered.counter_with_labels(REQUESTS, "Requests answered.", &labels, count);
+                collected.counter_with_labels(REQUESTS, "Requests answered.", &labels, count);
             }
         }
     }

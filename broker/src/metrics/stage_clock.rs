@@ -24,71 +24,71 @@ const SLOW_MS: [u64; 3] = [1, 10, 100];
 
 /// What the lanes did for a Produce.
 #[derive(Clone, Copy, Debug)]
-pub struct Appending {
+pub struct AppendTimings {
     /// When its batches went to them.
-    pub from: Moment,
+    pub dispatched: Moment,
     /// How long they were at these batches, all together.
-    pub writing: Duration,
+    pub write_time: Duration,
     /// When nothing was waited for any more.
-    pub decided: Moment,
+    pub completed: Moment,
 }
 
 /// When a Produce got where.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Passage {
+pub(super) struct ProduceTimings {
     pub first_byte: Moment,
-    pub whole: Moment,
+    pub received: Moment,
     pub started: Moment,
-    pub appending: Appending,
+    pub append_timings: AppendTimings,
     pub appended: Moment,
     pub sent: Moment,
 }
 
-impl Passage {
+impl ProduceTimings {
     /// In the order of [`STAGES`].
     fn stages(&self) -> [Duration; STAGES.len()] {
-        let Appending {
-            from,
-            writing,
-            decided,
-        } = self.appending;
-        let appended = self.appended.min(decided);
-        let at_lanes = appended.since(from);
+        let AppendTimings {
+            dispatched: from,
+            write_time,
+            completed,
+        } = self.append_timings;
+        let appended = self.appended.min(completed);
+        let lane_time = appended.since(from);
         // Lanes may have written at the same time.
-        let writing = writing.min(at_lanes);
+        let write_time = write_time.min(lane_time);
         [
-            self.whole.since(self.first_byte),
+            self.received.since(self.first_byte),
             from.since(self.started),
-            self.started.since(self.whole) + (at_lanes - writing),
-            writing,
-            decided.since(appended),
-            self.sent.since(decided),
+            self.started.since(self.received) + (lane_time - write_time),
+            write_time,
+            completed.since(appended),
+            self.sent.since(completed),
         ]
     }
 }
 
 /// All acknowledgements so far.
-pub(super) struct StageClock {
-    times: [Arc<LatencyHistogram>; STAGES.len()],
+pub(super) struct ProduceStageMetrics {
+    histograms: [Arc<LatencyHistogram>; STAGES.len()],
     /// By the stage that took longest, then by what they were slower than.
     slow: Arc<[[AtomicU64; SLOW_MS.len()]; STAGES.len()]>,
 }
 
-impl StageClock {
-    pub(super) fn new(metrics: &Metrics) -> StageClock {
+impl ProduceStageMetrics {
+    pub(super) fn new(metrics: &Metrics) -> ProduceStageMetrics {
         let help = "Where the time to an acknowledgement went, in milliseconds.";
         let times = metrics.histogram_vec("millrace_produce_stage_ms", help, "stage");
-        let clock = StageClock {
-            times: STAGES.map(|stage| times.with_label(stage)),
+        let clock = ProduceStageMetrics {
+            histograms: STAGES.map(|stage| times.with_label(stage)),
             slow: Arc::default(),
         };
         let slow = Arc::clone(&clock.slow);
-        metrics.register_collector(move |gathered| {
+        metrics.register_collector(move |collected| {
             let help = "Acknowledgements that took longer than over_ms, by the stage that took longest.";
-            for (stage, counts) in STAGES.into_iter().zip(&*slow) {
-                for (ms, count) in SLOW_MS.into_iter().zip(counts) {
+            for (stage, counters) in STAGES.into_iter().zip(&*slow) {
+                for (ms, count) in SLOW_MS.into_iter().zip(counters) {
                     let labels = [("stage", stage), ("over_ms", &ms.to_string())];
-                    gathered.counter_with_labels(
+                    collected.counter_with_labels(
                         "millrace_produce_slow_total",
                         help,
                         &labels,
@@ -100,20 +100,20 @@ impl StageClock {
         clock
     }
 
-    pub(super) fn passed(&self, passage: &Passage) {
-        let stages = passage.stages();
-        for (times, took) in self.times.iter().zip(stages) {
-            times.record(took);
+    pub(super) fn record(&self, timings: &ProduceTimings) {
+        let stages = timings.stages();
+        for (times, elapsed) in self.histograms.iter().zip(stages) {
+            times.record(elapsed);
         }
-        let all = passage.sent.since(passage.first_byte);
+        let all = timings.sent.since(timings.first_byte);
         let over = SLOW_MS
             .iter()
             .take_while(|ms| Duration::from_millis(**ms) < all)
             .count();
         if 0 < over
-            && let Some((counts, _)) = self.slow.iter().zip(stages).max_by_key(|(_, took)| *took)
+            && let Some((counters, _)) = self.slow.iter().zip(stages).max_by_key(|(_, elapsed)| *elapsed)
         {
-            for count in &counts[..over] {
+            for count in &counters[..over] {
                 count.fetch_add(1, Ordering::Relaxed);
             }
         }
@@ -126,16 +126,19 @@ mod tests {
 
     use super::*;
 
-    fn passage([whole, started, from, appended, decided, sent]: [u64; 6], writing: u64) -> Passage {
+    fn passage(
+        [whole, started, from, appended, completed, sent]: [u64; 6],
+        write_time: u64,
+    ) -> ProduceTimings {
         let at = |ms: u64| Moment::from_nanos(ms * 1_000_000);
-        Passage {
+        ProduceTimings {
             first_byte: at(0),
-            whole: at(whole),
+            received: at(whole),
             started: at(started),
-            appending: Appending {
-                from: at(from),
-                writing: Duration::from_millis(writing),
-                decided: at(decided),
+            append_timings: AppendTimings {
+                dispatched: at(from),
+                write_time: Duration::from_millis(write_time),
+                completed: at(completed),
             },
             appended: at(appended),
             sent: at(sent),
@@ -144,10 +147,10 @@ mod tests {
 
     #[test]
     fn the_stages_add_up_also_where_lanes_wrote_at_the_same_time() {
-        let ms = |writing| {
-            passage([1, 3, 7, 15, 31, 63], writing)
+        let ms = |write_time| {
+            passage([1, 3, 7, 15, 31, 63], write_time)
                 .stages()
-                .map(|took| took.as_millis())
+                .map(|elapsed| elapsed.as_millis())
         };
         assert_eq!(ms(5), [1, 4, 5, 5, 16, 32]);
         assert_eq!(ms(14), [1, 4, 2, 8, 16, 32]);
@@ -156,10 +159,10 @@ mod tests {
     #[test]
     fn a_slow_one_is_counted_where_it_waited_longest() {
         let metrics = Metrics::new(Arc::new(SimClock::new(WallMs(0))));
-        let clock = StageClock::new(&metrics);
-        clock.passed(&passage([0, 0, 0, 50, 52, 52], 49));
-        clock.passed(&passage([0, 0, 0, 0, 5, 5], 0));
-        clock.passed(&passage([0; 6], 0));
+        let clock = ProduceStageMetrics::new(&metrics);
+        clock.record(&passage([0, 0, 0, 50, 52, 52], 49));
+        clock.record(&passage([0, 0, 0, 0, 5, 5], 0));
+        clock.record(&passage([0; 6], 0));
         let text = metrics.encode().unwrap();
         let slow = text
             .lines()

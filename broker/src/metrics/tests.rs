@@ -32,16 +32,16 @@ fn at(ms: u64) -> Moment {
 #[test]
 fn the_time_of_a_request_is_split_as_kafka_splits_it() {
     let metrics = metrics();
-    let stages = Stages {
+    let stages = RequestTimings {
         started: Some(at(1)),
-        left: Some(at(3)),
-        ended: Some(at(10)),
-        asked_by: AskedBy::Follower,
-        ..Stages::arrived(ApiKey::Fetch, ApiVersion(17), at(0))
+        local_done: Some(at(3)),
+        completed: Some(at(10)),
+        requester: Requester::Follower,
+        ..RequestTimings::arrived(ApiKey::Fetch, ApiVersion(17), at(0))
     };
     metrics
         .requests
-        .done(&stages, Some(&sent(at(15), at(31), &answer(&[]))));
+        .record(&stages, Some(&sent(at(15), at(31), &error_counts(&[]))));
 
     let sum = |name: &str, request: &str| {
         let series = format!("kafka_network_requestmetrics_{name}_sum{{request=\"{request}\"}}");
@@ -61,7 +61,7 @@ fn the_time_of_a_request_is_split_as_kafka_splits_it() {
 }
 
 /// The codes of an answer about topics with these outcomes.
-fn answer(codes: &[ErrorCode]) -> ErrorCounts {
+fn error_counts(codes: &[ErrorCode]) -> ErrorCounts {
     let topic = |code: &ErrorCode| MetadataResponseTopic {
         error_code: *code,
         ..Default::default()
@@ -75,10 +75,10 @@ fn answer(codes: &[ErrorCode]) -> ErrorCounts {
     writer.finish().expect("it can be encoded").errors().clone()
 }
 
-fn sent(began: Moment, ended: Moment, errors: &ErrorCounts) -> Sent<'_> {
-    Sent {
-        began,
-        ended,
+fn sent(start: Moment, ended: Moment, errors: &ErrorCounts) -> SentResponse<'_> {
+    SentResponse {
+        started: start,
+        finished: ended,
         errors,
         throttle: Duration::ZERO,
     }
@@ -87,11 +87,13 @@ fn sent(began: Moment, ended: Moment, errors: &ErrorCounts) -> Sent<'_> {
 #[test]
 fn every_error_code_of_an_answer_is_counted() {
     let metrics = metrics();
-    let stages = Stages::arrived(ApiKey::Metadata, ApiVersion(12), at(0));
+    let stages = RequestTimings::arrived(ApiKey::Metadata, ApiVersion(12), at(0));
     let unknown = ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
-    let errors = answer(&[unknown, ErrorCode::NONE, unknown, ErrorCode::UNKNOWN_SERVER_ERROR]);
+    let errors = error_counts(&[unknown, ErrorCode::NONE, unknown, ErrorCode::UNKNOWN_SERVER_ERROR]);
     for _ in 0..2 {
-        metrics.requests.done(&stages, Some(&sent(at(1), at(1), &errors)));
+        metrics
+            .requests
+            .record(&stages, Some(&sent(at(1), at(1), &errors)));
     }
     let count = |error: &str| {
         let labels = format!("{{request=\"Metadata\",error=\"{error}\"}}");
@@ -117,8 +119,8 @@ fn who_waits_is_counted_until_the_wait_is_over() {
         )
     };
     let queue = || value(&metrics, "kafka_network_requestchannel_requestqueuesize");
-    let (fetch, _other) = (metrics.waiting.fetch(), metrics.waiting.fetch());
-    let (produce, queued) = (metrics.waiting.produce(), metrics.waiting.to_start());
+    let (fetch, _other) = (metrics.purgatory.fetch(), metrics.purgatory.fetch());
+    let (produce, queued) = (metrics.purgatory.produce(), metrics.purgatory.queued());
     assert_eq!(
         (size("Fetch"), size("Produce"), queue()),
         (Some(2.0), Some(1.0), Some(1.0))
@@ -133,12 +135,12 @@ fn who_waits_is_counted_until_the_wait_is_over() {
 #[test]
 fn a_request_without_an_answer_ends_where_its_work_ends() {
     let metrics = metrics();
-    let stages = Stages {
+    let stages = RequestTimings {
         started: Some(at(1)),
-        ended: Some(at(4)),
-        ..Stages::arrived(ApiKey::Produce, ApiVersion(11), at(0))
+        completed: Some(at(4)),
+        ..RequestTimings::arrived(ApiKey::Produce, ApiVersion(11), at(0))
     };
-    metrics.requests.done(&stages, None);
+    metrics.requests.record(&stages, None);
     let total = "kafka_network_requestmetrics_totaltimems_sum{request=\"Produce\"}";
     assert_eq!(value(&metrics, total), Some(4.0));
 }
@@ -146,15 +148,15 @@ fn a_request_without_an_answer_ends_where_its_work_ends() {
 #[test]
 fn traffic_is_counted_in_all_and_by_topic() {
     let metrics = metrics();
-    let orders = metrics.traffic.of(TopicId(Uuid(1)), "orders");
-    let users = metrics.traffic.of(TopicId(Uuid(2)), "users");
+    let orders = metrics.traffic.for_topic(TopicId(Uuid(1)), "orders");
+    let users = metrics.traffic.for_topic(TopicId(Uuid(2)), "users");
     orders.produced(10, 1_000);
     users.produced(1, 50);
     orders.consumed(400);
     orders.replicated_out(300);
     orders.replicated_in(7);
     orders.produce_failed();
-    orders.produce_refused();
+    orders.produce_rejected();
     orders.fetch_failed();
     orders.too_large(9_999);
 
@@ -179,7 +181,10 @@ fn traffic_is_counted_in_all_and_by_topic() {
 #[test]
 fn a_topic_that_nobody_holds_is_not_shown_and_still_counted() {
     let metrics = metrics();
-    metrics.traffic.of(TopicId(Uuid(1)), "orders").produced(10, 1_000);
+    metrics
+        .traffic
+        .for_topic(TopicId(Uuid(1)), "orders")
+        .produced(10, 1_000);
     let of_topic = "kafka_server_brokertopicmetrics_messagesin_total{topic=\"orders\"}";
     assert_eq!(value(&metrics, of_topic), None);
     assert_eq!(
@@ -192,15 +197,16 @@ fn a_topic_that_nobody_holds_is_not_shown_and_still_counted() {
 fn ten_thousand_busy_topics_stay_below_three_thousand_series() {
     let metrics = metrics();
     let topics: Vec<_> = (0..10_000)
-        .map(|n| metrics.traffic.of(TopicId(Uuid(n)), &format!("topic-{n}")))
+        .map(|n| metrics.traffic.for_topic(TopicId(Uuid(n)), &format!("topic-{n}")))
         .collect();
     topics.iter().for_each(|topic| topic.produced(1, 100));
     // More than a broker serves.
     for api in &ApiKey::ALL[..45] {
-        let stages = Stages::arrived(*api, ApiVersion(0), at(0));
-        metrics
-            .requests
-            .done(&stages, Some(&sent(at(1), at(1), &answer(&[ErrorCode::NONE]))));
+        let stages = RequestTimings::arrived(*api, ApiVersion(0), at(0));
+        metrics.requests.record(
+            &stages,
+            Some(&sent(at(1), at(1), &error_counts(&[ErrorCode::NONE]))),
+        );
     }
     let text = metrics.metrics.encode().expect("it has a form");
     let series = text.lines().filter(|line| !line.starts_with('#')).count();
@@ -211,9 +217,9 @@ fn ten_thousand_busy_topics_stay_below_three_thousand_series() {
 #[test]
 fn changes_of_in_sync_sets_syncs_fences_and_connections_are_counted() {
     let metrics = metrics();
-    metrics.in_sync.shrinks.inc();
-    metrics.in_sync.expands.inc_by(2);
-    metrics.in_sync.failed.inc_by(3);
+    metrics.isr.shrinks.inc();
+    metrics.isr.expands.inc_by(2);
+    metrics.isr.failed.inc_by(3);
     metrics.fenced.inc();
     metrics.connections.inc();
     metrics.syncs.record(Duration::from_millis(4));
@@ -238,18 +244,18 @@ fn changes_of_in_sync_sets_syncs_fences_and_connections_are_counted() {
 }
 
 /// What a probe hears of a broker in this phase.
-fn ready(watch: &Watch, phase: &BrokerState) -> Result<(), String> {
-    watch.health.lives(phase);
-    watch.ready().map_err(|NotReady(why)| why)
+fn ready(watch: &BrokerMonitor, phase: &BrokerState) -> Result<(), String> {
+    watch.health.set_phase(phase);
+    watch.ready().map_err(|NotReady(reason)| reason)
 }
 
 #[test]
 fn a_broker_is_ready_while_it_is_unfenced_and_listens() {
-    let watch = Watch::new(Arc::new(SimClock::new(WallMs(1_000))));
+    let watch = BrokerMonitor::new(Arc::new(SimClock::new(WallMs(1_000))));
     let epoch = BrokerEpoch(7);
-    let starting = |why: &str| Err(format!("starting: {why}"));
+    let starting = |reason: &str| Err(format!("starting: {reason}"));
     assert_eq!(
-        watch.ready().map_err(|NotReady(why)| why),
+        watch.ready().map_err(|NotReady(reason)| reason),
         starting("the log directories are being opened")
     );
     assert_eq!(
@@ -265,7 +271,7 @@ fn a_broker_is_ready_while_it_is_unfenced_and_listens() {
         ready(&watch, &unfenced),
         starting("the listeners are being opened")
     );
-    watch.health.listening();
+    watch.health.set_listening();
     assert_eq!(ready(&watch, &unfenced), Ok(()));
     assert_eq!(
         ready(&watch, &BrokerState::Running(epoch, Fencing::Fenced)),
@@ -275,7 +281,7 @@ fn a_broker_is_ready_while_it_is_unfenced_and_listens() {
         value(&watch.metrics, "kafka_server_kafkaserver_brokerstate"),
         Some(3.0)
     );
-    watch.health.is(State::Closing);
+    watch.health.set_state(HealthStatus::Closing);
     assert_eq!(
         watch.ready(),
         Err(NotReady("stopping: the logs are being closed".into()))
@@ -289,9 +295,11 @@ fn a_broker_is_ready_while_it_is_unfenced_and_listens() {
 #[test]
 fn a_broker_that_no_controller_answers_is_not_ready_any_more() {
     let clock = Arc::new(SimClock::new(WallMs(1_000)));
-    let watch = Watch::new(clock.clone());
-    watch.health.listening();
-    watch.health.answered(clock.now(), Duration::from_secs(9));
+    let watch = BrokerMonitor::new(clock.clone());
+    watch.health.set_listening();
+    watch
+        .health
+        .record_controller_response(clock.now(), Duration::from_secs(9));
     let unfenced = BrokerState::Running(BrokerEpoch(7), Fencing::Unfenced);
     clock.advance(Duration::from_secs(9));
     assert_eq!(ready(&watch, &unfenced), Ok(()));

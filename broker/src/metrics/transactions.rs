@@ -3,7 +3,7 @@
 use observe::{Counter, Metrics};
 
 /// The counts of the coordinator here, and of this broker as a leader.
-pub struct TransactionCounts {
+pub struct TransactionMetrics {
     /// Decisions to commit.
     pub committed: Counter,
     /// Decisions to abort.
@@ -11,12 +11,12 @@ pub struct TransactionCounts {
     /// Transactions that were open for too long.
     pub timed_out: Counter,
     /// Partitions that a coordinator did not vouch for.
-    pub unverified: Counter,
+    pub verification_failures: Counter,
 }
 
-impl TransactionCounts {
-    pub(super) fn new(metrics: &Metrics) -> TransactionCounts {
-        TransactionCounts {
+impl TransactionMetrics {
+    pub(super) fn new(metrics: &Metrics) -> TransactionMetrics {
+        TransactionMetrics {
             committed: metrics.counter(
                 "millrace_transactions_committed_total",
                 "Transactions that this coordinator decided to commit.",
@@ -29,7 +29,7 @@ impl TransactionCounts {
                 "millrace_transactions_timed_out_total",
                 "Transactions that it found open for longer than their timeout.",
             ),
-            unverified: metrics.counter(
+            verification_failures: metrics.counter(
                 "kafka_server_addpartitionstotxnmanager_verificationfailurerate_total",
                 "First batches of a transaction that were refused because its coordinator did not vouch for the partition.",
             ),

@@ -3,31 +3,31 @@
 use observe::{Gauge, Metrics};
 
 /// The numbers of those that wait.
-pub struct Waiting {
-    to_start: Gauge,
+pub struct PurgatoryMetrics {
+    queued: Gauge,
     fetches: Gauge,
     produces: Gauge,
 }
 
 /// Counts somebody as waiting until it is dropped.
 #[derive(Debug)]
-pub struct WaitCount(Gauge);
+pub struct GaugeGuard(Gauge);
 
-impl WaitCount {
-    fn of(gauge: &Gauge) -> WaitCount {
+impl GaugeGuard {
+    fn new(gauge: &Gauge) -> GaugeGuard {
         gauge.inc();
-        WaitCount(gauge.clone())
+        GaugeGuard(gauge.clone())
     }
 }
 
-impl Drop for WaitCount {
+impl Drop for GaugeGuard {
     fn drop(&mut self) {
         self.0.dec();
     }
 }
 
-impl Waiting {
-    pub(super) fn new(metrics: &Metrics) -> Waiting {
+impl PurgatoryMetrics {
+    pub(super) fn new(metrics: &Metrics) -> PurgatoryMetrics {
         let delayed = |operation: &str| {
             metrics.gauge_with_label(
                 "kafka_server_delayedoperationpurgatory_purgatorysize",
@@ -35,8 +35,8 @@ impl Waiting {
                 ("delayedOperation", operation),
             )
         };
-        Waiting {
-            to_start: metrics.gauge(
+        PurgatoryMetrics {
+            queued: metrics.gauge(
                 "kafka_network_requestchannel_requestqueuesize",
                 "Requests that were read and wait for earlier ones of their connection.",
             ),
@@ -46,17 +46,17 @@ impl Waiting {
     }
 
     /// A request was read and is not started yet.
-    pub fn to_start(&self) -> WaitCount {
-        WaitCount::of(&self.to_start)
+    pub fn queued(&self) -> GaugeGuard {
+        GaugeGuard::new(&self.queued)
     }
 
     /// A fetch waits for more data.
-    pub fn fetch(&self) -> WaitCount {
-        WaitCount::of(&self.fetches)
+    pub fn fetch(&self) -> GaugeGuard {
+        GaugeGuard::new(&self.fetches)
     }
 
     /// A Produce request waits for followers.
-    pub fn produce(&self) -> WaitCount {
-        WaitCount::of(&self.produces)
+    pub fn produce(&self) -> GaugeGuard {
+        GaugeGuard::new(&self.produces)
     }
 }

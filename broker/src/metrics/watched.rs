@@ -16,7 +16,8 @@ use crate::storage::recovery::RecoveryProgress;
 
 /// Where the broker is in its life.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum State {
+#[doc(alias = "BrokerState")]
+pub enum HealthStatus {
     /// Its directories are being opened.
     Opening,
     /// It asks for its registration.
@@ -35,28 +36,28 @@ pub enum State {
     Closing,
 }
 
-impl State {
+impl HealthStatus {
     /// Kafka's number for it, as `BrokerState` shows it.
-    fn kafka_number(&self) -> u8 {
+    fn kafka_code(&self) -> u8 {
         match self {
-            State::Opening | State::Registering => 1,
-            State::Recovering | State::Unfencing => 2,
-            State::Serving | State::Fenced => 3,
-            State::ShuttingDown => 6,
-            State::Closing => 7,
+            HealthStatus::Opening | HealthStatus::Registering => 1,
+            HealthStatus::Recovering | HealthStatus::Unfencing => 2,
+            HealthStatus::Serving | HealthStatus::Fenced => 3,
+            HealthStatus::ShuttingDown => 6,
+            HealthStatus::Closing => 7,
         }
     }
 
-    fn obstacle(&self) -> Option<&'static str> {
+    fn not_serving_reason(&self) -> Option<&'static str> {
         match self {
-            State::Opening => Some("starting: the log directories are being opened"),
-            State::Registering => Some("starting: no controller has taken the registration yet"),
-            State::Recovering => Some("starting: the metadata is read and the logs are opened"),
-            State::Unfencing => Some("starting: the controller has not unfenced this broker yet"),
-            State::Serving => None,
-            State::Fenced => Some("fenced by the controller"),
-            State::ShuttingDown => Some("stopping: leaderships are handed over"),
-            State::Closing => Some("stopping: the logs are being closed"),
+            HealthStatus::Opening => Some("starting: the log directories are being opened"),
+            HealthStatus::Registering => Some("starting: no controller has taken the registration yet"),
+            HealthStatus::Recovering => Some("starting: the metadata is read and the logs are opened"),
+            HealthStatus::Unfencing => Some("starting: the controller has not unfenced this broker yet"),
+            HealthStatus::Serving => None,
+            HealthStatus::Fenced => Some("fenced by the controller"),
+            HealthStatus::ShuttingDown => Some("stopping: leaderships are handed over"),
+            HealthStatus::Closing => Some("stopping: the logs are being closed"),
         }
     }
 }
@@ -64,35 +65,35 @@ impl State {
 /// The broker's own view of its health, told by those who know and read by probes.
 #[derive(Debug)]
 pub struct Health {
-    told: Mutex<Told>,
+    inner: Mutex<HealthState>,
 }
 
 #[derive(Debug)]
-struct Told {
-    state: State,
+struct HealthState {
+    state: HealthStatus,
     /// Of logs that were not closed in order.
     recovery: Option<Arc<RecoveryProgress>>,
     /// Whether clients can connect; a broker is unfenced a moment before.
-    listens: bool,
+    is_listening: bool,
     /// The last answer of a controller, and how long none may come before this broker counts as fenced.
-    answered: Option<(Moment, Duration)>,
+    last_response: Option<(Moment, Duration)>,
     /// This broker, and the newest metadata. None is published before it has this process's registration, so what an earlier
     /// process was in sync with does not count.
-    seen: Option<(BrokerId, Arc<Image>)>,
+    metadata: Option<(BrokerId, Arc<Image>)>,
     /// Why controllers do not let this broker follow the metadata: it cannot know then what it is in sync with.
-    refused: Option<String>,
+    metadata_refusal: Option<String>,
 }
 
 impl Default for Health {
     fn default() -> Health {
         Health {
-            told: Mutex::new(Told {
-                state: State::Opening,
+            inner: Mutex::new(HealthState {
+                state: HealthStatus::Opening,
                 recovery: None,
-                listens: false,
-                answered: None,
-                seen: None,
-                refused: None,
+                is_listening: false,
+                last_response: None,
+                metadata: None,
+                metadata_refusal: None,
             }),
         }
     }
@@ -100,74 +101,74 @@ impl Default for Health {
 
 impl Health {
     /// The broker has come this far.
-    pub fn is(&self, state: State) {
-        self.told.lock().state = state;
+    pub fn set_state(&self, state: HealthStatus) {
+        self.inner.lock().state = state;
     }
 
     /// The session with the controllers is in this phase.
-    pub fn lives(&self, phase: &BrokerState) {
+    pub fn set_phase(&self, phase: &BrokerState) {
         let state = match phase {
-            BrokerState::Registering { .. } => State::Registering,
-            BrokerState::CatchingUp(_) | BrokerState::Recovering(_) => State::Recovering,
-            BrokerState::Unfencing(_) => State::Unfencing,
-            BrokerState::Running(_, Fencing::Unfenced) => State::Serving,
-            BrokerState::Running(_, Fencing::Fenced) => State::Fenced,
-            BrokerState::ShuttingDown { .. } => State::ShuttingDown,
-            BrokerState::Stopped => State::Closing,
+            BrokerState::Registering { .. } => HealthStatus::Registering,
+            BrokerState::CatchingUp(_) | BrokerState::Recovering(_) => HealthStatus::Recovering,
+            BrokerState::Unfencing(_) => HealthStatus::Unfencing,
+            BrokerState::Running(_, Fencing::Unfenced) => HealthStatus::Serving,
+            BrokerState::Running(_, Fencing::Fenced) => HealthStatus::Fenced,
+            BrokerState::ShuttingDown { .. } => HealthStatus::ShuttingDown,
+            BrokerState::Stopped => HealthStatus::Closing,
         };
-        self.is(state);
+        self.set_state(state);
     }
 
     /// Logs are recovered, as this tells.
-    pub fn recovers(&self, progress: Arc<RecoveryProgress>) {
-        self.told.lock().recovery = Some(progress);
+    pub fn set_recovery(&self, progress: Arc<RecoveryProgress>) {
+        self.inner.lock().recovery = Some(progress);
     }
 
     /// Clients can connect.
-    pub fn listening(&self) {
-        self.told.lock().listens = true;
+    pub fn set_listening(&self) {
+        self.inner.lock().is_listening = true;
     }
 
     /// A controller answered; after `timeout` without another answer it will have fenced this broker.
-    pub fn answered(&self, now: Moment, timeout: Duration) {
-        self.told.lock().answered = Some((now, timeout));
+    pub fn record_controller_response(&self, now: Moment, timeout: Duration) {
+        self.inner.lock().last_response = Some((now, timeout));
     }
 
     /// The metadata says this now.
-    pub fn sees(&self, me: BrokerId, image: Arc<Image>) {
-        self.told.lock().seen = Some((me, image));
+    pub fn set_image(&self, broker_id: BrokerId, image: Arc<Image>) {
+        self.inner.lock().metadata = Some((broker_id, image));
     }
 
     /// A controller refuses the metadata for this reason, or gives it.
-    pub fn is_refused(&self, why: Option<&str>) {
-        self.told.lock().refused = why.map(str::to_owned);
+    pub fn set_metadata_refusal(&self, reason: Option<&str>) {
+        self.inner.lock().metadata_refusal = reason.map(str::to_owned);
     }
 
     fn out_of_sync(&self) -> Option<OutOfSyncReplicas> {
-        let (me, image) = self.told.lock().seen.clone()?;
-        OutOfSyncReplicas::for_broker(&image, me)
+        let (broker_id, image) = self.inner.lock().metadata.clone()?;
+        OutOfSyncReplicas::for_broker(&image, broker_id)
     }
 
-    fn obstacle(&self, now: Moment) -> Option<String> {
-        let told = self.told.lock();
-        if let Some(why) = &told.refused {
-            return Some(format!("the controllers refuse the metadata: {why}"));
+    fn not_serving_reason(&self, now: Moment) -> Option<String> {
+        let inner = self.inner.lock();
+        if let Some(cause) = &inner.metadata_refusal {
+            return Some(format!("the controllers refuse the metadata: {cause}"));
         }
-        if let (State::Recovering, Some(recovery)) = (&told.state, &told.recovery)
-            && 0 < recovery.left()
+        if let (HealthStatus::Recovering, Some(recovery)) = (&inner.state, &inner.recovery)
+            && 0 < recovery.remaining()
         {
-            let (left, of) = (recovery.left(), recovery.total());
+            let (left, of) = (recovery.remaining(), recovery.total());
             return Some(format!(
                 "starting: logs are being recovered, {left} of {of} are left"
             ));
         }
-        if let Some(obstacle) = told.state.obstacle() {
-            return Some(obstacle.to_owned());
+        if let Some(reason) = inner.state.not_serving_reason() {
+            return Some(reason.to_owned());
         }
-        if !told.listens {
+        if !inner.is_listening {
             return Some("starting: the listeners are being opened".to_owned());
         }
-        let (at, timeout) = told.answered?;
+        let (at, timeout) = inner.last_response?;
         let silent = now.since(at);
         (timeout < silent).then(|| {
             let silent_s = silent.as_secs();
@@ -177,7 +178,7 @@ impl Health {
 }
 
 /// What the endpoint asks.
-pub struct Watch {
+pub struct BrokerMonitor {
     /// Counts.
     pub metrics: Arc<BrokerMetrics>,
     /// State.
@@ -186,29 +187,29 @@ pub struct Watch {
     pub clock: Arc<dyn Clock>,
 }
 
-impl Watch {
+impl BrokerMonitor {
     /// A broker that begins. Its state is one of its metrics.
     #[must_use]
-    pub fn new(clock: Arc<dyn Clock>) -> Watch {
-        let watch = Watch {
+    pub fn new(clock: Arc<dyn Clock>) -> BrokerMonitor {
+        let monitor = BrokerMonitor {
             metrics: BrokerMetrics::new(Arc::clone(&clock)),
             health: Arc::default(),
             clock,
         };
-        show_state(&watch.metrics.metrics, Arc::clone(&watch.health));
-        watch
+        register_state_gauges(&monitor.metrics.metrics, Arc::clone(&monitor.health));
+        monitor
     }
 }
 
-fn show_state(metrics: &Metrics, health: Arc<Health>) {
-    metrics.register_collector(move |gathered| {
-        let number = health.told.lock().state.kafka_number();
-        gathered.gauge(
+fn register_state_gauges(metrics: &Metrics, health: Arc<Health>) {
+    metrics.register_collector(move |collected| {
+        let number = health.inner.lock().state.kafka_code();
+        collected.gauge(
             "kafka_server_kafkaserver_brokerstate",
             "1 starting, 2 recovering, 3 running, 6 handing leaderships over, 7 closing its logs.",
             f64::from(number),
         );
-        gathered.gauge(
+        collected.gauge(
             "millrace_replicas_out_of_sync",
             "Replicas here that are counted on and are not in the ISR. The broker is not ready while there are any.",
             health.out_of_sync().map_or(0, |found| found.count) as f64,
@@ -216,7 +217,7 @@ fn show_state(metrics: &Metrics, health: Arc<Health>) {
     });
 }
 
-impl HealthSource for Watch {
+impl HealthSource for BrokerMonitor {
     fn metrics(&self) -> Result<String, String> {
         self.metrics.metrics.encode()
     }
@@ -230,9 +231,9 @@ impl HealthSource for Watch {
     }
 
     fn serving(&self) -> Result<(), NotReady> {
-        match self.health.obstacle(self.clock.now()) {
+        match self.health.not_serving_reason(self.clock.now()) {
             None => Ok(()),
-            Some(obstacle) => Err(NotReady(obstacle)),
+            Some(reason) => Err(NotReady(reason)),
         }
     }
 }

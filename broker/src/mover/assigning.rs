@@ -9,38 +9,39 @@ use tracing::debug;
 use crate::node::Node;
 
 /// Replicas in one request.
-const TOLD_TOGETHER: usize = 2_000;
+const REPLICAS_PER_REQUEST: usize = 2_000;
 const TIMEOUT_MS: i32 = 5_000;
 /// Before it is tried again. A controller of an earlier release never takes it.
-const TOLD_AGAIN: Duration = Duration::from_secs(5);
+const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 
 /// Runs for as long as it is polled.
 pub async fn run(node: Arc<Node>) {
     loop {
         let misplaced = node.dirs.misplaced(&node.published.load().image, node.id);
         let Some(epoch) = node.epoch().filter(|_| !misplaced.is_empty()) else {
-            let _ = tokio::time::timeout(TOLD_AGAIN, node.dirs.another_misplaced()).await;
+            let _ = tokio::time::timeout(RETRY_BACKOFF, node.dirs.wait_for_misplaced()).await;
             continue;
         };
-        let replicas =
-            misplaced
-                .into_iter()
-                .take(TOLD_TOGETHER)
-                .map(|(id, directory)| v1::ReplicaDirectory {
-                    topic_id: id.topic.to_string(),
-                    partition: id.index.0,
-                    directory: directory.to_string(),
-                });
+        let replicas = misplaced
+            .into_iter()
+            .take(REPLICAS_PER_REQUEST)
+            .map(|(id, directory)| v1::ReplicaDirectory {
+                topic_id: id.topic.to_string(),
+                partition: id.index.0,
+                directory: directory.to_string(),
+            });
         let command = v1::AssignDirectoriesRequest {
             broker: node.id.0,
             broker_epoch: epoch.0,
             replicas: replicas.collect(),
         };
         match node.forward(command, TIMEOUT_MS).await {
-            Ok(reply) if reply.refusal.is_none() => node.until_visible(reply.visible_at, TIMEOUT_MS).await,
-            answer => {
-                debug!(?answer, "the controller is told again where logs lie");
-                tokio::time::sleep(TOLD_AGAIN).await;
+            Ok(reply) if reply.refusal.is_none() => {
+                node.wait_until_visible(reply.visible_at, TIMEOUT_MS).await
+            }
+            response => {
+                debug!(answer = ?response, "the controller is told again where logs lie");
+                tokio::time::sleep(RETRY_BACKOFF).await;
             }
         }
     }

@@ -18,68 +18,78 @@ use tracing::{error, info, warn};
 use crate::node::Node;
 use crate::storage::dirs::DirIndex;
 use crate::storage::event::Event;
-use crate::storage::hosted::Hosted;
-use crate::storage::moves::{LastStep, Move};
+use crate::storage::hosted::PartitionHandle;
+use crate::storage::moves::{FinishMove, LogMove};
 
-/// Bounds of what is copied at a time; between them it is what the throttle allows in [`LOOKED_AFTER`].
-const PIECE_BYTES: (u64, u64) = (4 << 10, 1 << 20);
+/// Bounds of what is copied at a time; between them it is what the throttle allows in [`THROTTLE_CHECK_INTERVAL`].
+const CHUNK_BYTES: (u64, u64) = (4 << 10, 1 << 20);
 /// How soon a move that is held back notices another throttle, or that it is called off.
-const LOOKED_AFTER: Duration = Duration::from_millis(100);
+const THROTTLE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// A move that takes longer says so often how far it is.
-const TOLD_EVERY: Duration = Duration::from_secs(30);
+const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Has a log moved to `to`; where it lies there, a move elsewhere is called off. Asks the disk.
 ///
 /// # Errors
 /// Faults of that disk.
-pub fn accept(node: &Node, hosted: &Hosted, to: DirIndex) -> Result<(), LogFault> {
-    if hosted.dir() == to {
-        node.moves.wish(hosted.id, None);
-    } else if node.moves.destination(hosted.id) != Some(to) {
-        let copy = node.dirs.begin_copy(&hosted.name, to)?;
-        info!(partition = %hosted.name, copy = %copy.path.display(), "a log is to be moved to another directory");
+pub fn start_move(node: &Node, handle: &PartitionHandle, to: DirIndex) -> Result<(), LogFault> {
+    if handle.dir() == to {
+        node.moves.set(handle.id, None);
+    } else if node.moves.destination(handle.id) != Some(to) {
+        let copy = node.dirs.create_future_log(&handle.name, to)?;
+        info!(partition = %handle.name, copy = %copy.path.display(), "a log is to be moved to another directory");
         let progress = CopyProgress::default();
-        node.moves.wish(hosted.id, Some(Move { to, copy, progress }));
+        node.moves.set(
+            handle.id,
+            Some(LogMove {
+                to,
+                future_dir: copy,
+                progress,
+            }),
+        );
     }
     Ok(())
 }
 
 /// Carries out moves for as long as it is polled.
 pub async fn run(node: Arc<Node>) {
-    let mut visible = node.visible();
+    let mut visible = node.applied_offset();
     // The logs are open then.
     let _ = visible.wait_for(|offset| 0 < offset.0).await;
-    blocking(&node, resume).await;
+    run_blocking(&node, resume).await;
     loop {
-        let awaited = node.moves.take_awaited(|id| {
+        let deferred = node.moves.take_deferred(|id| {
             node.partitions.get(id).is_some() || node.published.load().image.partition(id).is_none()
         });
         let abandoned = node.moves.take_abandoned();
-        if !awaited.is_empty() || !abandoned.is_empty() {
-            blocking(&node, move |node| tidy(node, awaited, abandoned)).await;
+        if !deferred.is_empty() || !abandoned.is_empty() {
+            run_blocking(&node, move |node| process_pending(node, deferred, abandoned)).await;
         }
-        let Some((id, wish)) = node.moves.next() else {
+        let Some((id, log_move)) = node.moves.first() else {
             tokio::select! {
                 () = node.moves.changed.notified() => {}
                 _ = visible.changed() => {}
             }
             continue;
         };
-        let hosted = node.partitions.get(id);
-        if let Some(hosted) = &hosted
-            && let Err(fault) = carry_out(&node, hosted, wish.clone()).await
+        let handle = node.partitions.get(id);
+        if let Some(handle) = &handle
+            && let Err(fault) = run_move(&node, handle, log_move.clone()).await
         {
-            give_up(&node, hosted, &wish, &fault);
+            abort_move(&node, handle, &log_move, &fault);
         }
-        node.moves.ended(id, &wish);
+        node.moves.finish(id, &log_move);
         // Beside a directory that has failed, the copy may be all that is left of the log: the next start sees to it.
-        if hosted.is_none_or(|hosted| !node.dirs.has_failed(hosted.dir())) {
-            node.moves.abandon(wish.to, wish.copy.path);
+        if handle.is_none_or(|handle| !node.dirs.is_offline(handle.dir())) {
+            node.moves.abandon(log_move.to, log_move.future_dir.path);
         }
     }
 }
 
-async fn blocking<T: Send + 'static>(node: &Arc<Node>, work: impl FnOnce(&Node) -> T + Send + 'static) -> T {
+async fn run_blocking<T: Send + 'static>(
+    node: &Arc<Node>,
+    work: impl FnOnce(&Node) -> T + Send + 'static,
+) -> T {
     let node = Arc::clone(node);
     match spawn_blocking(move || work(&node))
         .await
@@ -94,13 +104,13 @@ async fn blocking<T: Send + 'static>(node: &Arc<Node>, work: impl FnOnce(&Node) 
 
 /// Begins again what an earlier process, or Apache Kafka, was moving.
 fn resume(node: &Node) {
-    let hosted = node.partitions.all();
+    let handle = node.partitions.all();
     for (dir, copy, topic) in node.dirs.unfinished_moves() {
-        let is_of = |hosted: &&Arc<Hosted>| {
-            hosted.name == copy.partition && topic.is_none_or(|topic| topic == hosted.id.topic)
+        let matches_copy = |handle: &&Arc<PartitionHandle>| {
+            handle.name == copy.partition && topic.is_none_or(|topic| topic == handle.id.topic)
         };
-        match hosted.iter().find(is_of) {
-            Some(hosted) => accept_or_tell(node, hosted, dir),
+        match handle.iter().find(matches_copy) {
+            Some(handle) => start_move_or_report(node, handle, dir),
             // It may be all that is left of some log.
             None if topic.is_some() => continue,
             None => {}
@@ -109,10 +119,14 @@ fn resume(node: &Node) {
     }
 }
 
-fn tidy(node: &Node, awaited: Vec<(PartitionId, DirIndex)>, abandoned: Vec<(DirIndex, std::path::PathBuf)>) {
-    for (id, to) in awaited {
-        if let Some(hosted) = node.partitions.get(id) {
-            accept_or_tell(node, &hosted, to);
+fn process_pending(
+    node: &Node,
+    deferred: Vec<(PartitionId, DirIndex)>,
+    abandoned: Vec<(DirIndex, std::path::PathBuf)>,
+) {
+    for (id, to) in deferred {
+        if let Some(handle) = node.partitions.get(id) {
+            start_move_or_report(node, &handle, to);
         }
     }
     for (dir, path) in abandoned {
@@ -122,75 +136,79 @@ fn tidy(node: &Node, awaited: Vec<(PartitionId, DirIndex)>, abandoned: Vec<(DirI
     }
 }
 
-fn accept_or_tell(node: &Node, hosted: &Hosted, to: DirIndex) {
-    if let Err(fault) = accept(node, hosted, to) {
+fn start_move_or_report(node: &Node, handle: &PartitionHandle, to: DirIndex) {
+    if let Err(fault) = start_move(node, handle, to) {
         node.dirs
-            .report(to, "a log cannot be moved", &hosted.name, &fault);
+            .report_fault(to, "a log cannot be moved", &handle.name, &fault);
     }
 }
 
-async fn carry_out(node: &Arc<Node>, hosted: &Arc<Hosted>, mut wish: Move) -> Result<(), LogFault> {
-    let mut copy = FutureLog::new(node.dirs.host(), &wish.copy.path);
-    let (begun, mut told) = (node.clock.now(), node.clock.now());
-    while is_wished(node, hosted, &wish) {
-        let piece = (rate(node) / 10).clamp(PIECE_BYTES.0, PIECE_BYTES.1) as u32;
-        let log = hosted.log.clone();
-        let (back, progress) = blocking(node, move |_| {
-            let progress = copy.advance(&log, piece);
+async fn run_move(
+    node: &Arc<Node>,
+    handle: &Arc<PartitionHandle>,
+    mut log_move: LogMove,
+) -> Result<(), LogFault> {
+    let mut copy = FutureLog::new(node.dirs.host(), &log_move.future_dir.path);
+    let (started, mut last_logged) = (node.clock.now(), node.clock.now());
+    while is_still_requested(node, handle, &log_move) {
+        let chunk = (throttle_rate(node) / 10).clamp(CHUNK_BYTES.0, CHUNK_BYTES.1) as u32;
+        let log = handle.log.clone();
+        let (returned, progress) = run_blocking(node, move |_| {
+            let progress = copy.advance(&log, chunk);
             (copy, progress)
         })
         .await;
-        (copy, wish.progress) = (back, progress?);
-        pay(node, hosted, &wish).await;
-        if TOLD_EVERY <= node.clock.now().since(told) {
-            told = node.clock.now();
-            info!(partition = %hosted.name, copied_bytes = wish.progress.size_bytes, of = hosted.log.size_bytes(),
+        (copy, log_move.progress) = (returned, progress?);
+        throttle(node, handle, &log_move).await;
+        if PROGRESS_LOG_INTERVAL <= node.clock.now().since(last_logged) {
+            last_logged = node.clock.now();
+            info!(partition = %handle.name, copied_bytes = log_move.progress.size_bytes, of = handle.log.size_bytes(),
                 "a log is being moved");
         }
-        if !wish.progress.has_caught_up || !is_wished(node, hosted, &wish) {
+        if !log_move.progress.has_caught_up || !is_still_requested(node, handle, &log_move) {
             continue;
         }
-        let (reply, answer) = oneshot::channel();
-        let step = LastStep {
-            wish: wish.clone(),
+        let (reply, response) = oneshot::channel();
+        let step = FinishMove {
+            log_move: log_move.clone(),
             copy,
             reply,
         };
-        hosted.lane.send(Event::Move(hosted.id, Box::new(step)));
-        let Ok((back, has_moved)) = answer.await else {
+        handle.lane.send(Event::Move(handle.id, Box::new(step)));
+        let Ok((returned, has_moved)) = response.await else {
             break;
         };
-        copy = back;
+        copy = returned;
         if has_moved? {
-            info!(partition = %hosted.name, size_bytes = hosted.log.size_bytes(),
-                took_ms = node.clock.now().since(begun).as_millis(), "log moved");
-            node.dirs.checkpoints_are_due();
+            info!(partition = %handle.name, size_bytes = handle.log.size_bytes(),
+                took_ms = node.clock.now().since(started).as_millis(), "log moved");
+            node.dirs.request_checkpoint();
             break;
         }
     }
     Ok(())
 }
 
-fn is_wished(node: &Node, hosted: &Arc<Hosted>, wish: &Move) -> bool {
-    let is_here = node
+fn is_still_requested(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove) -> bool {
+    let is_hosted = node
         .partitions
-        .get(hosted.id)
-        .is_some_and(|here| Arc::ptr_eq(&here, hosted));
-    is_here && hosted.dir() != wish.to && node.moves.has_come(hosted.id, wish)
+        .get(handle.id)
+        .is_some_and(|here| Arc::ptr_eq(&here, handle));
+    is_hosted && handle.dir() != log_move.to && node.moves.update_progress(handle.id, log_move)
 }
 
 /// `replica.alter.log.dirs.io.max.bytes.per.second`.
-fn rate(node: &Node) -> u64 {
+fn throttle_rate(node: &Node) -> u64 {
     let image = &node.published.load().image;
-    let given = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
-    let (own, cluster) = (
-        given(ConfigResource::Broker(node.id)),
-        given(ConfigResource::ClusterDefault),
+    let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
+    let (broker_config, cluster) = (
+        overrides(ConfigResource::Broker(node.id)),
+        overrides(ConfigResource::ClusterDefault),
     );
     let rate = broker_value(
         "replica.alter.log.dirs.io.max.bytes.per.second",
         &node.config,
-        &own,
+        &broker_config,
         &cluster,
     );
     rate.integer()
@@ -199,30 +217,34 @@ fn rate(node: &Node) -> u64 {
 }
 
 /// Waits as long as the last step takes at the rate that is allowed.
-async fn pay(node: &Node, hosted: &Arc<Hosted>, wish: &Move) {
-    let mut owed_bytes = wish.progress.step_bytes as f64;
-    while 0.0 < owed_bytes && is_wished(node, hosted, wish) {
-        let rate = rate(node) as f64;
-        let wait = (owed_bytes / rate).min(LOOKED_AFTER.as_secs_f64());
+async fn throttle(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove) {
+    let mut debt_bytes = log_move.progress.step_bytes as f64;
+    while 0.0 < debt_bytes && is_still_requested(node, handle, log_move) {
+        let rate = throttle_rate(node) as f64;
+        let wait = (debt_bytes / rate).min(THROTTLE_CHECK_INTERVAL.as_secs_f64());
         // No timer is so short.
         if wait < 1e-4 {
             return;
         }
         tokio::time::sleep(Duration::from_secs_f64(wait)).await;
-        owed_bytes -= wait * rate;
+        debt_bytes -= wait * rate;
     }
 }
 
-fn give_up(node: &Node, hosted: &Arc<Hosted>, wish: &Move, fault: &LogFault) {
+fn abort_move(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove, fault: &LogFault) {
     // A log that was deleted meanwhile has lost its files, and the disk is well.
-    if !is_wished(node, hosted, wish) || !node.dirs.has_name(&hosted.name, hosted.id.topic) {
+    if !is_still_requested(node, handle, log_move) || !node.dirs.owns_name(&handle.name, handle.id.topic) {
         return;
     }
     if fault.is_log_dir_failure() {
-        let is_of_copy = fault.path().starts_with(node.dirs.path(wish.to));
-        let dir = if is_of_copy { wish.to } else { hosted.dir() };
+        let is_destination_fault = fault.path().starts_with(node.dirs.path(log_move.to));
+        let dir = if is_destination_fault {
+            log_move.to
+        } else {
+            handle.dir()
+        };
         node.dirs
-            .report(dir, "a log cannot be moved", &hosted.name, fault);
+            .report_fault(dir, "a log cannot be moved", &handle.name, fault);
     }
-    error!(partition = %hosted.name, why = %fault, "a log stays in its directory; ask for the move again when that is mended");
+    error!(partition = %handle.name, why = %fault, "a log stays in its directory; ask for the move again when that is mended");
 }

@@ -11,52 +11,57 @@ use tokio::sync::Notify;
 
 /// How many connections there are, in all and by address.
 #[derive(Debug, Default)]
-pub struct Counts {
+#[doc(alias = "ConnectionQuotas")]
+pub struct ConnectionCounts {
     by_address: Mutex<(usize, HashMap<IpAddr, usize>)>,
     /// Told when the last connection has ended.
-    none_left: Notify,
+    all_closed: Notify,
 }
 
 /// How many connections there may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
+pub struct ConnectionLimits {
     /// `max.connections`.
-    pub all: usize,
+    pub total: usize,
     /// `max.connections.per.ip`.
-    pub by_address: usize,
+    pub per_ip: usize,
 }
 
-impl Counts {
+impl ConnectionCounts {
     /// Connections that are open.
     pub fn count(&self) -> usize {
         self.by_address.lock().0
     }
 
     /// Waits until there is none.
-    pub async fn all_ended(&self) {
+    pub async fn wait_all_closed(&self) {
         while 0 < self.count() {
-            self.none_left.notified().await;
+            self.all_closed.notified().await;
         }
     }
 
     /// Whether one more may come now.
-    pub fn has_place(&self, address: IpAddr, limits: Limits) -> bool {
-        let (all, by_address) = &*self.by_address.lock();
-        let here = by_address.get(&address).copied().unwrap_or(0);
-        *all < limits.all && here < limits.by_address
+    pub fn has_capacity(&self, address: IpAddr, limits: ConnectionLimits) -> bool {
+        let (total, by_address) = &*self.by_address.lock();
+        let from_ip = by_address.get(&address).copied().unwrap_or(0);
+        *total < limits.total && from_ip < limits.per_ip
     }
 
     /// A place for one more connection; nothing where there may be no more.
-    pub fn admit(self: &Arc<Self>, address: IpAddr, limits: Limits) -> Option<Admitted> {
+    pub fn try_acquire(
+        self: &Arc<Self>,
+        address: IpAddr,
+        limits: ConnectionLimits,
+    ) -> Option<ConnectionPermit> {
         let mut counts = self.by_address.lock();
-        let (all, by_address) = &mut *counts;
-        let here = by_address.get(&address).copied().unwrap_or(0);
-        if limits.all <= *all || limits.by_address <= here {
+        let (total, by_address) = &mut *counts;
+        let from_ip = by_address.get(&address).copied().unwrap_or(0);
+        if limits.total <= *total || limits.per_ip <= from_ip {
             return None;
         }
-        *all += 1;
-        by_address.insert(address, here + 1);
-        Some(Admitted {
+        *total += 1;
+        by_address.insert(address, from_ip + 1);
+        Some(ConnectionPermit {
             counts: Arc::clone(self),
             address,
         })
@@ -64,23 +69,23 @@ impl Counts {
 }
 
 /// A place among the connections, given back when dropped.
-pub struct Admitted {
-    counts: Arc<Counts>,
+pub struct ConnectionPermit {
+    counts: Arc<ConnectionCounts>,
     address: IpAddr,
 }
 
-impl Drop for Admitted {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         let mut counts = self.counts.by_address.lock();
-        let (all, by_address) = &mut *counts;
-        *all -= 1;
-        if *all == 0 {
+        let (total, by_address) = &mut *counts;
+        *total -= 1;
+        if *total == 0 {
             // Kept for whoever begins to wait just now.
-            self.counts.none_left.notify_one();
+            self.counts.all_closed.notify_one();
         }
-        if let Some(here) = by_address.get_mut(&self.address) {
-            *here -= 1;
-            if *here == 0 {
+        if let Some(from_ip) = by_address.get_mut(&self.address) {
+            *from_ip -= 1;
+            if *from_ip == 0 {
                 by_address.remove(&self.address);
             }
         }

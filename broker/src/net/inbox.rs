@@ -14,98 +14,99 @@ use tokio::time::Sleep;
 use wire::ApiKey;
 use wire::frame::{self, BadLength};
 
-use super::room::{Room, SMALL_OTHER, Taken, Waiting, Wish};
+use super::room::{MemoryPool, PendingReservation, RequestClass, Reservation, SMALL_REQUEST_BYTES};
 use super::socket::Socket;
 
 /// What is reserved for a connection that has just begun to speak, in bytes: a small request fits. So much of a large
 /// frame must have come before its announced size is believed, and is copied into a buffer of its own.
-const FIRST_READ: usize = 4 * 1024;
+const INITIAL_READ_BYTES: usize = 4 * 1024;
 /// Frames up to this size are not large: a batch as producers send it by default fits, with what is around it.
-const SHARED_MAX: usize = 20 * 1024;
+const SHARED_BUFFER_BYTES_MAX: usize = 20 * 1024;
 /// A buffer that is larger than this is given back when it is empty.
-const KEPT_MAX: usize = 64 * 1024;
+const RETAINED_BYTES_MAX: usize = 64 * 1024;
 /// What must come each second of a request for whose room others wait, in bytes.
-const PACE: u128 = 10_000;
+const MIN_BYTES_PER_SECOND: u128 = 10_000;
 
 /// The receiving half of a connection.
-pub struct Inbox {
+#[doc(alias = "NetworkReceive")]
+pub struct FrameReader {
     buffer: BytesMut,
     frame_bytes_max: usize,
     /// Where requests need room; answers of other brokers were asked for.
-    room: Option<Arc<Room>>,
+    memory_pool: Option<Arc<MemoryPool>>,
     /// Room for the frame at the head.
-    taken: Option<Taken>,
+    reservation: Option<Reservation>,
     /// The turn of the frame at the head.
-    waiting: Option<Waiting>,
+    pending_reservation: Option<PendingReservation>,
     /// The time within which a part of the frame at the head must come, and how many bytes of it came.
-    pace: Option<Pace>,
+    progress: Option<ProgressWindow>,
 }
 
-struct Pace {
-    time: Duration,
-    end: Pin<Box<Sleep>>,
-    came: usize,
+struct ProgressWindow {
+    window: Duration,
+    deadline: Pin<Box<Sleep>>,
+    received: usize,
 }
 
-impl Pace {
-    fn begin(time: Duration) -> Pace {
-        Pace {
-            time,
-            end: Box::pin(tokio::time::sleep(time)),
-            came: 0,
+impl ProgressWindow {
+    fn new(time: Duration) -> ProgressWindow {
+        ProgressWindow {
+            window: time,
+            deadline: Box::pin(tokio::time::sleep(time)),
+            received: 0,
         }
     }
 
-    fn is_kept(&self) -> bool {
-        PACE * self.time.as_millis() < self.came as u128 * 1000
+    fn meets_min_rate(&self) -> bool {
+        MIN_BYTES_PER_SECOND * self.window.as_millis() < self.received as u128 * 1000
     }
 }
 
 /// What reading brought.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Read {
+pub enum ReadOutcome {
     /// More bytes, or room for those that are here.
-    Some,
+    Data,
     /// The peer will send nothing more.
-    End,
+    Eof,
 }
 
 /// A frame and its room.
-struct Held {
+struct ReservedFrame {
     frame: Bytes,
-    _room: Taken,
+    _reservation: Reservation,
 }
 
-impl AsRef<[u8]> for Held {
+impl AsRef<[u8]> for ReservedFrame {
     fn as_ref(&self) -> &[u8] {
         &self.frame
     }
 }
 
-impl Inbox {
+impl FrameReader {
     /// An empty inbox that accepts frames up to a size.
-    pub fn new(frame_bytes_max: usize) -> Inbox {
-        Inbox {
+    pub fn new(frame_bytes_max: usize) -> FrameReader {
+        FrameReader {
             buffer: BytesMut::new(),
             frame_bytes_max,
-            room: None,
-            taken: None,
-            waiting: None,
-            pace: None,
+            memory_pool: None,
+            reservation: None,
+            pending_reservation: None,
+            progress: None,
         }
     }
 
     /// An empty inbox for requests, which need room.
-    pub fn of_requests(frame_bytes_max: usize, room: Arc<Room>) -> Inbox {
-        Inbox {
-            room: Some(room),
-            ..Inbox::new(frame_bytes_max)
+    pub fn with_pool(frame_bytes_max: usize, pool: Arc<MemoryPool>) -> FrameReader {
+        FrameReader {
+            memory_pool: Some(pool),
+            ..FrameReader::new(frame_bytes_max)
         }
     }
 
     /// The same with what has come so far, for frames up to another size.
-    pub fn accepting(self, frame_bytes_max: usize) -> Inbox {
-        Inbox {
+    pub fn with_frame_limit(self, frame_bytes_max: usize) -> FrameReader {
+        FrameReader {
             frame_bytes_max,
             ..self
         }
@@ -117,35 +118,41 @@ impl Inbox {
     /// # Errors
     /// When a length is announced that no frame has: the connection must be closed.
     pub fn take_frame(&mut self) -> Result<Option<Bytes>, BadLength> {
-        let Some(size) = self.announced()? else {
+        let Some(size) = self.frame_size()? else {
             return Ok(None);
         };
         if self.buffer.len() < frame::PREFIX + size {
             return Ok(None);
         }
-        if let Some(wish) = self.wish(size) {
-            let room = self.room.as_ref().filter(|_| self.waiting.is_none());
-            self.taken = room.and_then(|room| room.try_take(wish));
-            if self.taken.is_none() {
+        if let Some(class) = self.needed_reservation(size) {
+            let pool = self
+                .memory_pool
+                .as_ref()
+                .filter(|_| self.pending_reservation.is_none());
+            self.reservation = pool.and_then(|pool| pool.try_reserve(class));
+            if self.reservation.is_none() {
                 return Ok(None);
             }
         }
-        if let (Some(_), Some(room)) = (self.pace.take(), &self.room) {
-            room.gained_patience();
+        if let (Some(_), Some(pool)) = (self.progress.take(), &self.memory_pool) {
+            pool.record_progress();
         }
-        let whole = frame::PREFIX + size;
-        let mut frame = if whole == self.buffer.len() && KEPT_MAX < whole {
+        let total = frame::PREFIX + size;
+        let mut frame = if total == self.buffer.len() && RETAINED_BYTES_MAX < total {
             // What is split off keeps all of the buffer alive.
             std::mem::take(&mut self.buffer).freeze()
         } else {
-            self.buffer.split_to(whole).freeze()
+            self.buffer.split_to(total).freeze()
         };
-        if self.buffer.is_empty() && KEPT_MAX < self.buffer.capacity() {
+        if self.buffer.is_empty() && RETAINED_BYTES_MAX < self.buffer.capacity() {
             self.buffer = BytesMut::new();
         }
         let frame = frame.split_off(frame::PREFIX);
-        Ok(Some(match self.taken.take() {
-            Some(room) => Bytes::from_owner(Held { frame, _room: room }),
+        Ok(Some(match self.reservation.take() {
+            Some(pool) => Bytes::from_owner(ReservedFrame {
+                frame,
+                _reservation: pool,
+            }),
             None => frame,
         }))
     }
@@ -161,16 +168,16 @@ impl Inbox {
     }
 
     /// Whether a request that has begun holds room.
-    pub fn has_room(&self) -> bool {
-        self.taken.is_some()
+    pub fn holds_reservation(&self) -> bool {
+        self.reservation.is_some()
     }
 
     /// Gives up the turn of a request that waits for room; it will wait anew.
-    pub fn leave_the_queue(&mut self) {
-        self.waiting = None;
+    pub fn cancel_pending_reservation(&mut self) {
+        self.pending_reservation = None;
     }
 
-    fn announced(&self) -> Result<Option<usize>, BadLength> {
+    fn frame_size(&self) -> Result<Option<usize>, BadLength> {
         let Some(prefix) = self.buffer.first_chunk::<{ frame::PREFIX }>() else {
             return Ok(None);
         };
@@ -178,29 +185,29 @@ impl Inbox {
     }
 
     /// What room the frame at the head still needs, given its size.
-    fn wish(&self, size: usize) -> Option<Wish> {
-        if self.room.is_none() || self.taken.is_some() {
+    fn needed_reservation(&self, size: usize) -> Option<RequestClass> {
+        if self.memory_pool.is_none() || self.reservation.is_some() {
             return None;
         }
         let key = self.buffer.get(frame::PREFIX..)?.first_chunk::<2>()?;
         if i16::from_be_bytes(*key) == ApiKey::Produce as i16 {
-            return Some(Wish::Produce(size));
+            return Some(RequestClass::Produce(size));
         }
-        (SMALL_OTHER < size).then_some(Wish::Other(size))
+        (SMALL_REQUEST_BYTES < size).then_some(RequestClass::Other(size))
     }
 
     /// Reads what the socket has. May be dropped while it waits: nothing is lost.
     ///
     /// # Errors
     /// The socket's; `TimedOut` when the peer is too slow with a request for whose room others wait.
-    pub async fn fill(&mut self, socket: &mut Socket) -> io::Result<Read> {
+    pub async fn fill(&mut self, socket: &mut Socket) -> io::Result<ReadOutcome> {
         loop {
-            if let Ok(Some(size)) = self.announced()
-                && believed_after(size) <= self.buffer.len()
+            if let Ok(Some(size)) = self.frame_size()
+                && reservation_threshold(size) <= self.buffer.len()
             {
-                self.make_room(size).await;
+                self.reserve_frame(size).await;
                 if frame::PREFIX + size <= self.buffer.len() {
-                    return Ok(Read::Some);
+                    return Ok(ReadOutcome::Data);
                 }
             }
             if self.buffer.is_empty() {
@@ -208,12 +215,12 @@ impl Inbox {
             }
             self.reserve();
             match socket.try_read_buf(&mut self.buffer) {
-                Ok(0) => return Ok(Read::End),
-                Ok(came) => {
-                    if let Some(pace) = &mut self.pace {
-                        pace.came += came;
+                Ok(0) => return Ok(ReadOutcome::Eof),
+                Ok(received) => {
+                    if let Some(progress) = &mut self.progress {
+                        progress.received += received;
                     }
-                    return Ok(Read::Some);
+                    return Ok(ReadOutcome::Data);
                 }
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => self.readable(socket).await?,
                 Err(e) => return Err(e),
@@ -222,76 +229,82 @@ impl Inbox {
     }
 
     /// Waits for the turn of the frame at the head, and makes a buffer for all of it.
-    async fn make_room(&mut self, size: usize) {
-        if let Some(wish) = self.wish(size)
-            && let Some(room) = &self.room
+    async fn reserve_frame(&mut self, size: usize) {
+        if let Some(class) = self.needed_reservation(size)
+            && let Some(pool) = &self.memory_pool
         {
-            let taken = match self.waiting.take() {
-                None => room.try_take(wish),
+            let reservation = match self.pending_reservation.take() {
+                None => pool.try_reserve(class),
                 waiting => {
-                    self.waiting = waiting;
+                    self.pending_reservation = waiting;
                     None
                 }
             };
-            let taken = match taken {
-                Some(taken) => taken,
-                None => self.waiting.get_or_insert_with(|| room.take(wish)).await,
+            let reservation = match reservation {
+                Some(reservation) => reservation,
+                None => {
+                    self.pending_reservation
+                        .get_or_insert_with(|| pool.reserve(class))
+                        .await
+                }
             };
-            self.waiting = None;
-            self.taken = Some(taken);
+            self.pending_reservation = None;
+            self.reservation = Some(reservation);
         }
-        let whole = frame::PREFIX + size;
-        if self.buffer.len() < whole && self.buffer.capacity() < whole {
-            let mut exact = BytesMut::with_capacity(whole);
+        let total = frame::PREFIX + size;
+        if self.buffer.len() < total && self.buffer.capacity() < total {
+            let mut exact = BytesMut::with_capacity(total);
             exact.extend_from_slice(&self.buffer);
             self.buffer = exact;
         }
     }
 
     async fn readable(&mut self, socket: &Socket) -> io::Result<()> {
-        let (Some(taken), Some(room)) = (&self.taken, &self.room) else {
+        let (Some(reservation), Some(pool)) = (&self.reservation, &self.memory_pool) else {
             return socket.readable().await;
         };
         loop {
-            let pace = self.pace.get_or_insert_with(|| Pace::begin(room.patience()));
+            let progress = self
+                .progress
+                .get_or_insert_with(|| ProgressWindow::new(pool.stall_timeout()));
             tokio::select! {
                 biased;
                 readable = socket.readable() => return readable,
-                () = pace.end.as_mut() => {}
+                () = progress.deadline.as_mut() => {}
             }
-            if !pace.is_kept() && taken.is_wanted() {
-                room.lost_patience();
-                let why = "others wait for the room of a request that does not come";
-                return Err(io::Error::new(io::ErrorKind::TimedOut, why));
+            if !progress.meets_min_rate() && reservation.has_waiters() {
+                pool.record_stall();
+                let reason = "others wait for the room of a request that does not come";
+                return Err(io::Error::new(io::ErrorKind::TimedOut, reason));
             }
-            self.pace = None;
+            self.progress = None;
         }
     }
 
     /// Makes room in the buffer. That of a large frame has enough.
     fn reserve(&mut self) {
-        let held = self.buffer.len();
-        let wanted = match self.announced() {
-            Ok(Some(size)) => believed_after(size).saturating_sub(held).max(1),
-            _ => FIRST_READ,
+        let buffered = self.buffer.len();
+        let needed = match self.frame_size() {
+            Ok(Some(size)) => reservation_threshold(size).saturating_sub(buffered).max(1),
+            _ => INITIAL_READ_BYTES,
         };
-        if self.buffer.capacity() - held < wanted {
-            self.buffer.reserve(wanted.max(FIRST_READ));
+        if self.buffer.capacity() - buffered < needed {
+            self.buffer.reserve(needed.max(INITIAL_READ_BYTES));
         }
     }
 }
 
 /// How much must be here before a frame of this size gets room.
-fn believed_after(size: usize) -> usize {
+fn reservation_threshold(size: usize) -> usize {
     match frame::PREFIX + size {
-        whole if whole <= SHARED_MAX => whole,
-        _ => FIRST_READ,
+        total if total <= SHARED_BUFFER_BYTES_MAX => total,
+        _ => INITIAL_READ_BYTES,
     }
 }
 
-impl fmt::Debug for Inbox {
+impl fmt::Debug for FrameReader {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Inbox")
+        f.debug_struct("FrameReader")
             .field("held", &self.buffer.len())
             .finish_non_exhaustive()
     }
@@ -316,9 +329,13 @@ mod tests {
         (client, Socket::Plain(listener.accept().await.unwrap().0))
     }
 
-    fn room(kib: usize) -> Arc<Room> {
-        let patience = Duration::from_millis(10);
-        Arc::new(Room::with_patience(Some((kib * KIB) as i64), None, patience))
+    fn memory_pool(kib: usize) -> Arc<MemoryPool> {
+        let timeout = Duration::from_millis(10);
+        Arc::new(MemoryPool::with_stall_timeout(
+            Some((kib * KIB) as i64),
+            None,
+            timeout,
+        ))
     }
 
     /// A frame that begins as a request to this API does.
@@ -329,12 +346,12 @@ mod tests {
         frame
     }
 
-    async fn next(inbox: &mut Inbox, stream: &mut Socket) -> io::Result<Bytes> {
+    async fn next(frame_reader: &mut FrameReader, stream: &mut Socket) -> io::Result<Bytes> {
         loop {
-            if let Some(frame) = inbox.take_frame().unwrap() {
+            if let Some(frame) = frame_reader.take_frame().unwrap() {
                 return Ok(frame);
             }
-            if inbox.fill(stream).await? == Read::End {
+            if frame_reader.fill(stream).await? == ReadOutcome::Eof {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
         }
@@ -343,8 +360,8 @@ mod tests {
     #[tokio::test]
     async fn all_requests_come_and_never_more_at_a_time_than_there_is_room_for() {
         // Half of it is for Produce: three of them.
-        let room = room(2000);
-        let held = Arc::new(AtomicUsize::new(0));
+        let pool = memory_pool(2000);
+        let buffered = Arc::new(AtomicUsize::new(0));
         let mut connections = Vec::new();
         for _ in 0..20 {
             let (mut client, mut stream) = connection().await;
@@ -355,14 +372,17 @@ mod tests {
                 }
                 std::future::pending::<()>().await;
             });
-            let (mut inbox, held) = (Inbox::of_requests(REQUEST, Arc::clone(&room)), Arc::clone(&held));
+            let (mut frame_reader, buffered) = (
+                FrameReader::with_pool(REQUEST, Arc::clone(&pool)),
+                Arc::clone(&buffered),
+            );
             connections.push(tokio::spawn(async move {
-                let frame = next(&mut inbox, &mut stream).await.unwrap();
-                let now = held.fetch_add(1, Ordering::SeqCst) + 1;
+                let frame = next(&mut frame_reader, &mut stream).await.unwrap();
+                let now = buffered.fetch_add(1, Ordering::SeqCst) + 1;
                 for _ in 0..5 {
                     tokio::task::yield_now().await;
                 }
-                held.fetch_sub(1, Ordering::SeqCst);
+                buffered.fetch_sub(1, Ordering::SeqCst);
                 assert_eq!(frame.len(), REQUEST);
                 now
             }));
@@ -374,14 +394,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_request_that_does_not_go_on_loses_its_room_to_those_that_wait() {
-        let room = room(700);
+        let pool = memory_pool(700);
         let (mut silent, mut silent_stream) = connection().await;
         silent
             .write_all(&request(ApiKey::Produce, REQUEST)[..50 * KIB])
             .await
             .unwrap();
-        let mut first = Inbox::of_requests(REQUEST, Arc::clone(&room));
-        while first.taken.is_none() {
+        let mut first = FrameReader::with_pool(REQUEST, Arc::clone(&pool));
+        while first.reservation.is_none() {
             first.fill(&mut silent_stream).await.unwrap();
         }
         let (mut client, mut stream) = connection().await;
@@ -393,7 +413,7 @@ mod tests {
                 .unwrap();
             std::future::pending::<()>().await;
         });
-        let mut second = Inbox::of_requests(REQUEST, room);
+        let mut second = FrameReader::with_pool(REQUEST, pool);
         assert_eq!(
             next(&mut second, &mut stream).await.unwrap().len(),
             100,
@@ -409,16 +429,16 @@ mod tests {
 
     #[tokio::test]
     async fn a_frame_that_was_taken_keeps_its_room_until_its_last_part_is_gone() {
-        let room = room(700);
+        let pool = memory_pool(700);
         let (mut client, mut stream) = connection().await;
         client
             .write_all(&request(ApiKey::Produce, 100 * KIB))
             .await
             .unwrap();
-        let mut inbox = Inbox::of_requests(REQUEST, Arc::clone(&room));
-        let part = next(&mut inbox, &mut stream).await.unwrap().slice(5..9);
-        assert!(room.try_take(Wish::Produce(REQUEST)).is_none());
+        let mut frame_reader = FrameReader::with_pool(REQUEST, Arc::clone(&pool));
+        let part = next(&mut frame_reader, &mut stream).await.unwrap().slice(5..9);
+        assert!(pool.try_reserve(RequestClass::Produce(REQUEST)).is_none());
         drop(part);
-        assert!(room.try_take(Wish::Produce(REQUEST)).is_some());
+        assert!(pool.try_reserve(RequestClass::Produce(REQUEST)).is_some());
     }
 }

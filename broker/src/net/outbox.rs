@@ -10,19 +10,19 @@ use rustix::net::{SendAncillaryBuffer, SendFlags};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
-use super::page_cache::{is_cold, read_if_warm, warm};
-use super::patience::Patience;
-use super::response::{FileSlice, Part, Response};
-use super::room::Room;
-use super::sealed::{PIECE_MAX, on_the_bench};
+use super::page_cache::{is_cold, prefetch, read_if_cached};
+use super::patience::WriteTimeout;
+use super::response::{FileSlice, Response, ResponsePart};
+use super::room::MemoryPool;
+use super::sealed::{CHUNK_MAX, with_scratch_buffer};
 use super::sealing;
 use super::socket::Socket;
 
 /// Most parts gathered into one call.
-const GATHERED_MAX: usize = 64;
+const VECTORED_PARTS_MAX: usize = 64;
 /// Up to this size one copy of an answer costs less than sending its parts: each slice would take four calls, and be a packet of its
 /// own that wakes the other end.
-const SMALL_BYTES: usize = PIECE_MAX;
+const SMALL_BYTES: usize = CHUNK_MAX;
 
 /// Sends the whole answer. A peer that takes nothing in for as long as `idle` is given up, and sooner when others wait for
 /// `room`, of which the connection holds some.
@@ -34,9 +34,9 @@ pub async fn send(
     socket: &mut Socket,
     response: &Response,
     idle: Option<Duration>,
-    room: Option<&Room>,
+    pool: Option<&MemoryPool>,
 ) -> io::Result<()> {
-    send_parts(socket, response.parts(), idle, room).await
+    send_parts(socket, response.parts(), idle, pool).await
 }
 
 /// The same for the parts of several answers.
@@ -45,41 +45,44 @@ pub async fn send(
 /// The same.
 pub async fn send_parts(
     socket: &mut Socket,
-    parts: &[Part],
+    parts: &[ResponsePart],
     idle: Option<Duration>,
-    room: Option<&Room>,
+    pool: Option<&MemoryPool>,
 ) -> io::Result<()> {
-    let patience = Patience { idle, room };
+    let timeout = WriteTimeout {
+        idle,
+        memory_pool: pool,
+    };
     let stream = match socket {
         Socket::Plain(stream) => &*stream,
-        Socket::Tls(sealed) => return sealing::send(sealed, parts, patience).await,
+        Socket::Tls(tls_conn) => return sealing::send(tls_conn, parts, timeout).await,
     };
-    let peer = Peer { stream, patience };
-    let size = parts.iter().map(Part::size).sum();
+    let writer = TimedWriter { stream, timeout };
+    let size = parts.iter().map(ResponsePart::size).sum();
     match send_if_small(stream, parts, size)? {
         sent if sent == size => Ok(()),
-        0 => send_each(peer, parts).await,
-        sent => send_each(peer, &behind(parts, sent)).await,
+        0 => send_each(writer, parts).await,
+        sent => send_each(writer, &skip_bytes(parts, sent)).await,
     }
 }
 
 /// Returns how many bytes the socket took. Waits for nothing, so that no copy is kept for a peer that is slow.
-fn send_if_small(stream: &TcpStream, parts: &[Part], size: usize) -> io::Result<usize> {
+fn send_if_small(stream: &TcpStream, parts: &[ResponsePart], size: usize) -> io::Result<usize> {
     if SMALL_BYTES < size {
         return Ok(0);
     }
-    on_the_bench(|bench| {
-        let mut free = &mut bench[..size];
+    with_scratch_buffer(|scratch| {
+        let mut free = &mut scratch[..size];
         for part in parts {
-            let (place, rest) = free.split_at_mut(part.size());
+            let (target, rest) = free.split_at_mut(part.size());
             match part {
-                Part::Bytes(bytes) => place.copy_from_slice(bytes),
-                Part::File(slice) if read_if_warm(slice, place) => {}
-                Part::File(_) => return Ok(0),
+                ResponsePart::Bytes(bytes) => target.copy_from_slice(bytes),
+                ResponsePart::File(slice) if read_if_cached(slice, target) => {}
+                ResponsePart::File(_) => return Ok(0),
             }
             free = rest;
         }
-        match stream.try_write(&bench[..size]) {
+        match stream.try_write(&scratch[..size]) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(0),
             sent => sent,
         }
@@ -87,34 +90,34 @@ fn send_if_small(stream: &TcpStream, parts: &[Part], size: usize) -> io::Result<
 }
 
 /// What is left behind so many bytes.
-fn behind(parts: &[Part], mut sent: usize) -> Vec<Part> {
+fn skip_bytes(parts: &[ResponsePart], mut sent: usize) -> Vec<ResponsePart> {
     let rest = parts.iter().map(|part| {
-        let gone = sent.min(part.size());
-        sent -= gone;
-        part.behind(gone)
+        let skipped = sent.min(part.size());
+        sent -= skipped;
+        part.skip(skipped)
     });
     rest.filter(|part| 0 < part.size()).collect()
 }
 
-async fn send_each(peer: Peer<'_>, parts: &[Part]) -> io::Result<()> {
+async fn send_each(writer: TimedWriter<'_>, parts: &[ResponsePart]) -> io::Result<()> {
     let mut next = 0;
     while next < parts.len() {
         let bytes = parts[next..]
             .iter()
-            .take(GATHERED_MAX)
-            .take_while(|part| matches!(part, Part::Bytes(_)))
+            .take(VECTORED_PARTS_MAX)
+            .take_while(|part| matches!(part, ResponsePart::Bytes(_)))
             .count();
         if 0 < bytes {
             let more = next + bytes < parts.len();
             send_bytes(
-                peer,
+                writer,
                 &parts[next..next + bytes],
                 if more { SendFlags::MORE } else { SendFlags::empty() },
             )
             .await?;
             next += bytes;
-        } else if let Part::File(slice) = &parts[next] {
-            send_slice(peer, slice).await?;
+        } else if let ResponsePart::File(slice) = &parts[next] {
+            send_slice(writer, slice).await?;
             next += 1;
         }
     }
@@ -123,62 +126,63 @@ async fn send_each(peer: Peer<'_>, parts: &[Part]) -> io::Result<()> {
 
 /// The socket, and the patience with its other end.
 #[derive(Clone, Copy)]
-struct Peer<'a> {
+struct TimedWriter<'a> {
     stream: &'a TcpStream,
-    patience: Patience<'a>,
+    timeout: WriteTimeout<'a>,
 }
 
-impl Peer<'_> {
+impl TimedWriter<'_> {
     /// Sends as much as the socket takes, as soon as it takes something.
-    async fn takes<T>(self, send: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-        self.patience
-            .with(self.stream.async_io(Interest::WRITABLE, send))
+    async fn write_with<T>(self, send: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+        self.timeout
+            .run(self.stream.async_io(Interest::WRITABLE, send))
             .await
     }
 }
 
-async fn send_bytes(peer: Peer<'_>, parts: &[Part], flags: SendFlags) -> io::Result<()> {
+async fn send_bytes(writer: TimedWriter<'_>, parts: &[ResponsePart], flags: SendFlags) -> io::Result<()> {
     let mut slices: Vec<IoSlice<'_>> = parts
         .iter()
         .filter_map(|part| match part {
-            Part::Bytes(bytes) => Some(IoSlice::new(bytes)),
-            Part::File(_) => None,
+            ResponsePart::Bytes(bytes) => Some(IoSlice::new(bytes)),
+            ResponsePart::File(_) => None,
         })
         .collect();
-    let mut left = slices.as_mut_slice();
-    IoSlice::advance_slices(&mut left, 0);
-    while !left.is_empty() {
-        let sent = peer
-            .takes(|| {
-                let mut nothing = SendAncillaryBuffer::default();
+    let mut remaining = slices.as_mut_slice();
+    IoSlice::advance_slices(&mut remaining, 0);
+    while !remaining.is_empty() {
+        let sent = writer
+            .write_with(|| {
+                let mut no_ancillary = SendAncillaryBuffer::default();
                 let flags = flags | SendFlags::NOSIGNAL;
-                rustix::net::sendmsg(peer.stream, left, &mut nothing, flags).map_err(io::Error::from)
+                rustix::net::sendmsg(writer.stream, remaining, &mut no_ancillary, flags)
+                    .map_err(io::Error::from)
             })
             .await?;
-        IoSlice::advance_slices(&mut left, sent);
+        IoSlice::advance_slices(&mut remaining, sent);
     }
     Ok(())
 }
 
-async fn send_slice(peer: Peer<'_>, slice: &FileSlice) -> io::Result<()> {
+async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()> {
     if slice.size == 0 {
         return Ok(());
     }
     if is_cold(slice) {
-        warm(slice).await?;
+        prefetch(slice).await?;
     }
     if slice.file.as_fd().is_none() {
-        return send_copied(peer, slice).await;
+        return send_copied(writer, slice).await;
     }
-    let mut at = slice.at;
-    let end = slice.at + slice.size as u64;
+    let mut at = slice.position;
+    let end = slice.position + slice.size as u64;
     while at < end {
         let size = usize::try_from(end - at).unwrap_or(usize::MAX);
-        let sent = peer
-            .takes(|| {
+        let sent = writer
+            .write_with(|| {
                 let file = slice.file.as_fd().ok_or(io::ErrorKind::Unsupported)?;
                 let mut from = at;
-                rustix::fs::sendfile(peer.stream, file, Some(&mut from), size).map_err(io::Error::from)
+                rustix::fs::sendfile(writer.stream, file, Some(&mut from), size).map_err(io::Error::from)
             })
             .await?;
         if sent == 0 {
@@ -190,11 +194,11 @@ async fn send_slice(peer: Peer<'_>, slice: &FileSlice) -> io::Result<()> {
 }
 
 /// For files without a descriptor.
-async fn send_copied(peer: Peer<'_>, slice: &FileSlice) -> io::Result<()> {
+async fn send_copied(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()> {
     let mut bytes = vec![0; slice.size];
-    slice.file.read_exact_at(&mut bytes, slice.at)?;
-    let part = [Part::Bytes(bytes.into())];
-    send_bytes(peer, &part, SendFlags::empty()).await
+    slice.file.read_exact_at(&mut bytes, slice.position)?;
+    let part = [ResponsePart::Bytes(bytes.into())];
+    send_bytes(writer, &part, SendFlags::empty()).await
 }
 
 #[cfg(test)]
@@ -217,11 +221,15 @@ mod tests {
             .unwrap();
         let written: Vec<u8> = (0..60_000_u32).map(|at| ((at * 31) >> 3) as u8).collect();
         file.write_at(&written, 0).unwrap();
-        let bytes = |from: usize, to: usize| Part::Bytes(written[from..to].to_vec().into());
+        let bytes = |from: usize, to: usize| ResponsePart::Bytes(written[from..to].to_vec().into());
         let (at, size) = (17_000, 30_000);
         let parts = [
             bytes(0, 17_000),
-            Part::File(FileSlice { file, at, size }),
+            ResponsePart::File(FileSlice {
+                file,
+                position: at,
+                size,
+            }),
             bytes(47_000, 60_000),
         ];
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -237,17 +245,20 @@ mod tests {
                 send_parts(&mut socket, &parts, None, None).await.unwrap();
             }
         };
-        let mut came = Vec::new();
-        tokio::join!(sent, client.read_to_end(&mut came)).1.unwrap();
-        assert!(came == written.repeat(20), "{} bytes", came.len());
+        let mut received = Vec::new();
+        tokio::join!(sent, client.read_to_end(&mut received)).1.unwrap();
+        assert!(received == written.repeat(20), "{} bytes", received.len());
 
         for cut in [0, 1, 17_000, 17_001, 59_999] {
-            let rest = behind(&parts, cut);
-            assert_eq!(rest.iter().map(Part::size).sum::<usize>(), written.len() - cut);
-            let Some(Part::File(slice)) = rest.first() else {
+            let rest = skip_bytes(&parts, cut);
+            assert_eq!(
+                rest.iter().map(ResponsePart::size).sum::<usize>(),
+                written.len() - cut
+            );
+            let Some(ResponsePart::File(slice)) = rest.first() else {
                 continue;
             };
-            assert_eq!(slice.at, cut as u64);
+            assert_eq!(slice.position, cut as u64);
         }
     }
 
@@ -266,14 +277,14 @@ mod tests {
             ..Default::default()
         };
         let list = frame::response(ApiKey::ListGroups, ApiVersion(4), CorrelationId(1), &list).unwrap();
-        let list = Response::plain(list);
+        let list = Response::new(list);
 
-        let room = Room::with_patience(Some(1 << 20), None, Duration::from_millis(10));
-        let mut taken = room.answer().await;
-        room.answered(&mut taken, list.bytes_in_memory());
-        let mut next = Box::pin(room.answer());
+        let pool = MemoryPool::with_stall_timeout(Some(1 << 20), None, Duration::from_millis(10));
+        let mut taken = pool.reserve_response().await;
+        pool.resize_response(&mut taken, list.bytes_in_memory());
+        let mut next = Box::pin(pool.reserve_response());
         assert!(next.as_mut().now_or_never().is_none(), "others wait");
-        let lost = send(&mut socket, &list, None, Some(&room)).await.unwrap_err();
+        let lost = send(&mut socket, &list, None, Some(&pool)).await.unwrap_err();
         assert_eq!(lost.kind(), io::ErrorKind::TimedOut);
         drop(taken);
         next.await;

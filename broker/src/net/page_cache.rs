@@ -12,28 +12,28 @@ pub fn is_cold(slice: &FileSlice) -> bool {
     let Some(file) = slice.file.as_fd() else {
         return false;
     };
-    let last = slice.at + slice.size as u64 - 1;
-    [slice.at, last].into_iter().any(|at| {
-        let mut one = [0_u8];
-        let mut into = [io::IoSliceMut::new(&mut one)];
+    let last = slice.position + slice.size as u64 - 1;
+    [slice.position, last].into_iter().any(|at| {
+        let mut entry = [0_u8];
+        let mut into = [io::IoSliceMut::new(&mut entry)];
         let read = rustix::io::preadv2(file, &mut into, at, rustix::io::ReadWriteFlags::NOWAIT);
         matches!(read, Err(rustix::io::Errno::AGAIN))
     })
 }
 
 /// Fills `into` with the bytes of the slice if all of them are in the page cache, and says whether they were.
-pub fn read_if_warm(slice: &FileSlice, into: &mut [u8]) -> bool {
+pub fn read_if_cached(slice: &FileSlice, into: &mut [u8]) -> bool {
     slice.file.as_fd().is_some_and(|file| {
         let into = &mut [io::IoSliceMut::new(into)];
-        rustix::io::preadv2(file, into, slice.at, rustix::io::ReadWriteFlags::NOWAIT) == Ok(slice.size)
+        rustix::io::preadv2(file, into, slice.position, rustix::io::ReadWriteFlags::NOWAIT) == Ok(slice.size)
     })
 }
 
 /// Brings the bytes into the page cache on a thread that may wait for the disk.
-pub async fn warm(slice: &FileSlice) -> io::Result<()> {
+pub async fn prefetch(slice: &FileSlice) -> io::Result<()> {
     const STEP: usize = 128 * 1024;
     let file = Arc::clone(&slice.file);
-    let (at, size) = (slice.at, slice.size);
+    let (at, size) = (slice.position, slice.size);
     let read = tokio::task::spawn_blocking(move || {
         let mut scratch = vec![0; STEP.min(size)];
         let mut done = 0;

@@ -5,33 +5,33 @@
 use std::io;
 use std::time::Duration;
 
-use super::room::Room;
+use super::room::MemoryPool;
 use crate::pause;
 
 /// How long the other end may take nothing in.
 #[derive(Clone, Copy)]
-pub struct Patience<'a> {
+pub struct WriteTimeout<'a> {
     pub(super) idle: Option<Duration>,
-    pub(super) room: Option<&'a Room>,
+    pub(super) memory_pool: Option<&'a MemoryPool>,
 }
 
-impl Patience<'_> {
+impl WriteTimeout<'_> {
     /// Waits until the other end has taken something in.
-    pub async fn with<T>(self, taken: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    pub async fn run<T>(self, write: impl Future<Output = io::Result<T>>) -> io::Result<T> {
         tokio::select! {
             biased;
-            taken = taken => taken,
-            () = pause::over(self.idle) => Err(io::ErrorKind::TimedOut.into()),
-            () = self.others_wait() => Err(io::ErrorKind::TimedOut.into()),
+            write = write => write,
+            () = pause::sleep_or_pending(self.idle) => Err(io::ErrorKind::TimedOut.into()),
+            () = self.pool_contended() => Err(io::ErrorKind::TimedOut.into()),
         }
     }
 
     /// Ends when others wait for what this connection holds.
-    async fn others_wait(self) {
-        match self.room {
-            Some(room) => loop {
-                tokio::time::sleep(room.patience()).await;
-                if room.is_wanted() {
+    async fn pool_contended(self) {
+        match self.memory_pool {
+            Some(pool) => loop {
+                tokio::time::sleep(pool.stall_timeout()).await;
+                if pool.has_waiters() {
                     return;
                 }
             },

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use host::File;
 use wire::{Encoded, ErrorCounts, Part as WirePart};
 
-use crate::metrics::{Appending, AskedBy};
+use crate::metrics::{AppendTimings, Requester};
 
 /// A piece of a segment file.
 #[derive(Clone, Debug)]
@@ -17,36 +17,36 @@ pub struct FileSlice {
     /// The file; it stays open while somebody sends from it, also when the log deletes it meanwhile.
     pub file: Arc<dyn File>,
     /// Byte position of the first byte.
-    pub at: u64,
+    pub position: u64,
     /// How many bytes.
     pub size: usize,
 }
 
 /// One part of an answer.
 #[derive(Clone, Debug)]
-pub enum Part {
+pub enum ResponsePart {
     /// Bytes in memory.
     Bytes(Bytes),
     /// Bytes of a file.
     File(FileSlice),
 }
 
-impl Part {
+impl ResponsePart {
     /// How many bytes it has.
     pub fn size(&self) -> usize {
         match self {
-            Part::Bytes(bytes) => bytes.len(),
-            Part::File(slice) => slice.size,
+            ResponsePart::Bytes(bytes) => bytes.len(),
+            ResponsePart::File(slice) => slice.size,
         }
     }
 
     /// What is left behind so many of them.
-    pub fn behind(&self, size: usize) -> Part {
+    pub fn skip(&self, size: usize) -> ResponsePart {
         match self {
-            Part::Bytes(bytes) => Part::Bytes(bytes.slice(size..)),
-            Part::File(slice) => Part::File(FileSlice {
+            ResponsePart::Bytes(bytes) => ResponsePart::Bytes(bytes.slice(size..)),
+            ResponsePart::File(slice) => ResponsePart::File(FileSlice {
                 file: Arc::clone(&slice.file),
-                at: slice.at + size as u64,
+                position: slice.position + size as u64,
                 size: slice.size - size,
             }),
         }
@@ -56,31 +56,31 @@ impl Part {
 /// A whole answer, its length prefix included.
 #[derive(Clone, Debug)]
 pub struct Response {
-    parts: Vec<Part>,
+    parts: Vec<ResponsePart>,
     /// Whose request it answers.
-    pub asked_by: AskedBy,
+    pub requester: Requester,
     /// For so long its client is not heard any more: it says so itself.
     pub throttle: Duration,
     /// What the lanes did for it, where it answers a Produce.
-    pub appending: Option<Box<Appending>>,
+    pub append_timings: Option<Box<AppendTimings>>,
     errors: ErrorCounts,
 }
 
 impl Response {
     /// An encoded message without records in files.
-    pub fn plain(encoded: Encoded) -> Response {
+    pub fn new(encoded: Encoded) -> Response {
         Response::with_slices(encoded, &[])
     }
 
     /// Bytes that are no message, with their length before them: a token, as old clients want it.
-    pub fn bare(bytes: &[u8]) -> Response {
+    pub fn raw_token(bytes: &[u8]) -> Response {
         let size = u32::try_from(bytes.len()).expect("a token is no longer than a frame");
         let framed = [&size.to_be_bytes(), bytes].concat();
         Response {
-            parts: vec![Part::Bytes(framed.into())],
-            asked_by: AskedBy::Client,
+            parts: vec![ResponsePart::Bytes(framed.into())],
+            requester: Requester::Client,
             throttle: Duration::ZERO,
-            appending: None,
+            append_timings: None,
             errors: ErrorCounts::default(),
         }
     }
@@ -95,37 +95,40 @@ impl Response {
             .into_parts()
             .into_iter()
             .map(|part| match part {
-                WirePart::Bytes(bytes) => Part::Bytes(bytes),
+                WirePart::Bytes(bytes) => ResponsePart::Bytes(bytes),
                 WirePart::Slot { id, size } => {
                     let slice = slices.get(id as usize).expect("every slot was made from a slice");
                     assert_eq!(slice.size, size, "a slot is as long as its slice");
-                    Part::File(slice.clone())
+                    ResponsePart::File(slice.clone())
                 }
             })
             .collect();
         Response {
             parts,
-            asked_by: AskedBy::Client,
+            requester: Requester::Client,
             throttle: Duration::ZERO,
-            appending: None,
+            append_timings: None,
             errors,
         }
     }
 
     /// The same answer to somebody else.
-    pub fn asked_by(self, asked_by: AskedBy) -> Response {
-        Response { asked_by, ..self }
+    pub fn requester(self, requester: Requester) -> Response {
+        Response { requester, ..self }
     }
 
     /// The same answer, after which its client is not heard for a while.
-    pub fn throttled(self, throttle: Duration) -> Response {
+    pub fn with_throttle(self, throttle: Duration) -> Response {
         Response { throttle, ..self }
     }
 
     /// The same answer, of which it is known what the lanes did for it.
-    pub fn after(self, appending: Appending) -> Response {
-        let appending = Some(Box::new(appending));
-        Response { appending, ..self }
+    pub fn with_append_timings(self, append_timings: AppendTimings) -> Response {
+        let append_timings = Some(Box::new(append_timings));
+        Response {
+            append_timings,
+            ..self
+        }
     }
 
     /// The error codes in it.
@@ -136,14 +139,14 @@ impl Response {
     /// What it takes until it is sent; pieces of files take nothing.
     pub fn bytes_in_memory(&self) -> usize {
         let sizes = self.parts.iter().map(|part| match part {
-            Part::Bytes(bytes) => bytes.len(),
-            Part::File(_) => 0,
+            ResponsePart::Bytes(bytes) => bytes.len(),
+            ResponsePart::File(_) => 0,
         });
         sizes.sum()
     }
 
     /// Its parts in order.
-    pub fn parts(&self) -> &[Part] {
+    pub fn parts(&self) -> &[ResponsePart] {
         &self.parts
     }
 }

@@ -20,41 +20,41 @@ use tokio::sync::Semaphore;
 use tracing::info;
 
 /// Requests up to this size are small, in bytes.
-const SMALL_PRODUCE: usize = 64 * 1024;
+const SMALL_PRODUCE_BYTES: usize = 64 * 1024;
 /// Only a request other than Produce that is larger needs room, in bytes: a connection has one of them at a time.
-pub const SMALL_OTHER: usize = 16 * 1024;
+pub const SMALL_REQUEST_BYTES: usize = 16 * 1024;
 /// What a request other than Produce takes when its strings and lists are decoded, for each of its bytes.
-const DECODED: usize = 4;
+const DECODE_EXPANSION: usize = 4;
 /// What an answer is thought to take before any was seen, in bytes.
-const ANSWER_GUESS: usize = 16 * 1024;
+const RESPONSE_SIZE_ESTIMATE: usize = 16 * 1024;
 /// The part of the memory that a broker grants to requests unless it is told. Replication, the logs' indexes, buffers of
 /// sockets and pages that are not on the disk yet need the rest.
-const MEMORY_PART: u64 = 4;
+const POOL_DIVISOR: u64 = 4;
 /// The part of the memory that one request may take, where memory decides.
-const REQUEST_PART: u64 = 3;
+const REQUEST_DIVISOR: u64 = 3;
 /// The part of the memory that the answer of one leader may take.
-const FETCHED_PART: u64 = 32;
+const FETCH_DIVISOR: u64 = 32;
 /// What waits in sockets takes the memory of a container too. Below this much memory, in bytes, their buffers do not grow
 /// by themselves, and each has this part of it.
-const SOCKETS_GROW_FROM: u64 = 1 << 30;
-const SOCKET_PART: u64 = 1024;
+const SOCKET_AUTOTUNE_MIN_MEMORY: u64 = 1 << 30;
+const SOCKET_DIVISOR: u64 = 1024;
 
 /// Who holds room that others wait for loses it when nothing, or next to nothing, comes or goes for this long.
-const PATIENCE: Duration = Duration::from_secs(3);
+const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often that time is halved when one after another is silent, as when a network broke: those who wait have little time
 /// themselves.
 const HALVINGS_MAX: u32 = 3;
 
 /// The room of a node.
 #[derive(Debug)]
-pub struct Room {
-    produce: Arc<Share>,
-    small_produce: Arc<Share>,
-    other: Arc<Share>,
-    answers: Arc<Share>,
+pub struct MemoryPool {
+    produce: Arc<SubPool>,
+    small_produce: Arc<SubPool>,
+    other: Arc<SubPool>,
+    responses: Arc<SubPool>,
     /// The size of the last long answer.
-    answer_size: AtomicUsize,
-    patience: Duration,
+    last_response_size: AtomicUsize,
+    stall_timeout: Duration,
     /// How often the patience is halved now.
     halvings: AtomicU32,
     /// The largest request, where memory decides how much all of them hold.
@@ -67,7 +67,7 @@ pub struct Room {
 
 /// What a request is, as far as room goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wish {
+pub enum RequestClass {
     /// A Produce of this size.
     Produce(usize),
     /// Something else.
@@ -75,19 +75,23 @@ pub enum Wish {
 }
 
 /// A wait for room. It keeps its turn while it is not dropped.
-pub type Waiting = Pin<Box<dyn Future<Output = Taken> + Send + Sync>>;
+pub type PendingReservation = Pin<Box<dyn Future<Output = Reservation> + Send + Sync>>;
 
-impl Room {
+impl MemoryPool {
     /// `given` is `queued.max.request.bytes`, no bound being 0 or less; without it the memory that was granted decides.
-    pub fn new(given: Option<i64>, memory: Option<u64>) -> Room {
-        Room::with_patience(given, memory, PATIENCE)
+    pub fn new(configured: Option<i64>, memory: Option<u64>) -> MemoryPool {
+        MemoryPool::with_stall_timeout(configured, memory, STALL_TIMEOUT)
     }
 
     /// The same, where others wait for another time.
-    pub(super) fn with_patience(given: Option<i64>, memory: Option<u64>, patience: Duration) -> Room {
-        let bytes = match given {
-            Some(given) => u64::try_from(given).ok().filter(|bytes| 0 < *bytes),
-            None => memory.map(|memory| memory / MEMORY_PART),
+    pub(super) fn with_stall_timeout(
+        configured: Option<i64>,
+        memory: Option<u64>,
+        stall_timeout: Duration,
+    ) -> MemoryPool {
+        let bytes = match configured {
+            Some(configured) => u64::try_from(configured).ok().filter(|bytes| 0 < *bytes),
+            None => memory.map(|memory| memory / POOL_DIVISOR),
         };
         match bytes {
             Some(bytes) => info!(
@@ -96,35 +100,35 @@ impl Room {
             ),
             None => info!("requests of clients may hold any amount of memory"),
         }
-        let fitting = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
-        let all = bytes.map_or(usize::MAX, fitting).min(Semaphore::MAX_PERMITS);
+        let to_usize = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
+        let all = bytes.map_or(usize::MAX, to_usize).min(Semaphore::MAX_PERMITS);
         // Who wants no bound wants none of these either.
         let memory = memory.filter(|_| bytes.is_some());
-        let largest = memory.filter(|_| given.is_none());
-        let fetched = memory.and_then(|memory| u32::try_from(memory / FETCHED_PART).ok());
-        Room {
-            produce: Share::new(all / 2),
-            small_produce: Share::new(all / 8),
-            other: Share::new(all / 8),
-            answers: Share::new(all / 4),
-            answer_size: AtomicUsize::new(ANSWER_GUESS),
-            patience,
+        let largest = memory.filter(|_| configured.is_none());
+        let fetched = memory.and_then(|memory| u32::try_from(memory / FETCH_DIVISOR).ok());
+        MemoryPool {
+            produce: SubPool::new(all / 2),
+            small_produce: SubPool::new(all / 8),
+            other: SubPool::new(all / 8),
+            responses: SubPool::new(all / 4),
+            last_response_size: AtomicUsize::new(RESPONSE_SIZE_ESTIMATE),
+            stall_timeout,
             halvings: AtomicU32::new(0),
-            request_bytes_max: largest.map_or(usize::MAX, |memory| fitting(memory / REQUEST_PART)),
+            request_bytes_max: largest.map_or(usize::MAX, |memory| to_usize(memory / REQUEST_DIVISOR)),
             fetched_bytes_max: fetched.unwrap_or(u32::MAX),
             socket_bytes: memory
-                .filter(|memory| *memory < SOCKETS_GROW_FROM)
-                .map(|memory| fitting(memory / SOCKET_PART)),
+                .filter(|memory| *memory < SOCKET_AUTOTUNE_MIN_MEMORY)
+                .map(|memory| to_usize(memory / SOCKET_DIVISOR)),
         }
     }
 
     /// For how long nothing, or next to nothing, may come or go while others wait for room.
-    pub fn patience(&self) -> Duration {
-        self.patience / (1 << self.halvings.load(Ordering::Relaxed))
+    pub fn stall_timeout(&self) -> Duration {
+        self.stall_timeout / (1 << self.halvings.load(Ordering::Relaxed))
     }
 
     /// Somebody was silent for too long.
-    pub fn lost_patience(&self) {
+    pub fn record_stall(&self) {
         // Two at a time may count as one.
         let halvings = self.halvings.load(Ordering::Relaxed);
         self.halvings
@@ -132,7 +136,7 @@ impl Room {
     }
 
     /// Somebody who was waited for went on to the end.
-    pub fn gained_patience(&self) {
+    pub fn record_progress(&self) {
         let halvings = self.halvings.load(Ordering::Relaxed);
         if 0 < halvings {
             self.halvings.store(halvings - 1, Ordering::Relaxed);
@@ -140,112 +144,113 @@ impl Room {
     }
 
     /// Whether anybody waits for room.
-    pub fn is_wanted(&self) -> bool {
-        let shares = [&self.produce, &self.small_produce, &self.other, &self.answers];
-        shares.into_iter().any(|share| share.is_wanted())
+    pub fn has_waiters(&self) -> bool {
+        let sub_pools = [&self.produce, &self.small_produce, &self.other, &self.responses];
+        sub_pools.into_iter().any(|sub_pool| sub_pool.has_waiters())
     }
 
     /// Room for a request, if there is some now and nobody waits for it.
-    pub fn try_take(&self, wish: Wish) -> Option<Taken> {
-        let (share, size) = self.share(wish);
-        let spare = || match wish {
-            Wish::Produce(size) if size <= SMALL_PRODUCE => self.produce.try_take(size),
-            Wish::Produce(_) | Wish::Other(_) => None,
+    pub fn try_reserve(&self, class: RequestClass) -> Option<Reservation> {
+        let (sub_pool, size) = self.sub_pool(class);
+        let spare = || match class {
+            RequestClass::Produce(size) if size <= SMALL_PRODUCE_BYTES => self.produce.try_reserve(size),
+            RequestClass::Produce(_) | RequestClass::Other(_) => None,
         };
-        share.try_take(size).or_else(spare)
+        sub_pool.try_reserve(size).or_else(spare)
     }
 
     /// Waits for room.
-    pub fn take(&self, wish: Wish) -> Waiting {
-        let (share, size) = self.share(wish);
-        Box::pin(Arc::clone(share).take(size))
+    pub fn reserve(&self, class: RequestClass) -> PendingReservation {
+        let (sub_pool, size) = self.sub_pool(class);
+        Box::pin(Arc::clone(sub_pool).reserve(size))
     }
 
-    fn share(&self, wish: Wish) -> (&Arc<Share>, usize) {
-        match wish {
-            Wish::Produce(size) if size <= SMALL_PRODUCE => (&self.small_produce, size),
-            Wish::Produce(size) => (&self.produce, size),
-            Wish::Other(size) => (&self.other, size.saturating_mul(DECODED)),
+    fn sub_pool(&self, class: RequestClass) -> (&Arc<SubPool>, usize) {
+        match class {
+            RequestClass::Produce(size) if size <= SMALL_PRODUCE_BYTES => (&self.small_produce, size),
+            RequestClass::Produce(size) => (&self.produce, size),
+            RequestClass::Other(size) => (&self.other, size.saturating_mul(DECODE_EXPANSION)),
         }
     }
 
     /// Waits for room for a long answer, of which only the last ones tell how long it will be.
-    pub async fn answer(&self) -> Taken {
-        let size = self.answer_size.load(Ordering::Relaxed);
-        match self.answers.try_take(size) {
-            Some(taken) => taken,
-            None => Arc::clone(&self.answers).take(size).await,
+    pub async fn reserve_response(&self) -> Reservation {
+        let size = self.last_response_size.load(Ordering::Relaxed);
+        match self.responses.try_reserve(size) {
+            Some(reservation) => reservation,
+            None => Arc::clone(&self.responses).reserve(size).await,
         }
     }
 
     /// The answer is there, and takes this much.
-    pub fn answered(&self, taken: &mut Taken, size: usize) {
-        self.answer_size.store(size.max(ANSWER_GUESS), Ordering::Relaxed);
-        taken.resize(size);
+    pub fn resize_response(&self, reservation: &mut Reservation, size: usize) {
+        self.last_response_size
+            .store(size.max(RESPONSE_SIZE_ESTIMATE), Ordering::Relaxed);
+        reservation.resize(size);
     }
 }
 
 /// Room that several take from.
 #[derive(Debug)]
-struct Share {
+struct SubPool {
     free: Semaphore,
     size: usize,
     /// How many wait.
-    wanted: AtomicUsize,
+    waiters: AtomicUsize,
 }
 
-impl Share {
-    fn new(size: usize) -> Arc<Share> {
+impl SubPool {
+    fn new(size: usize) -> Arc<SubPool> {
         let size = size.max(1);
-        Arc::new(Share {
+        Arc::new(SubPool {
             free: Semaphore::new(size),
             size,
-            wanted: AtomicUsize::new(0),
+            waiters: AtomicUsize::new(0),
         })
     }
 
-    fn is_wanted(&self) -> bool {
-        0 < self.wanted.load(Ordering::Relaxed)
+    fn has_waiters(&self) -> bool {
+        0 < self.waiters.load(Ordering::Relaxed)
     }
 
     /// What is larger than all of it takes all.
-    fn fitting(&self, size: usize) -> u32 {
+    fn clamp_size(&self, size: usize) -> u32 {
         u32::try_from(size.min(self.size)).unwrap_or(u32::MAX)
     }
 
-    fn try_take(self: &Arc<Self>, size: usize) -> Option<Taken> {
-        let size = self.fitting(size);
+    fn try_reserve(self: &Arc<Self>, size: usize) -> Option<Reservation> {
+        let size = self.clamp_size(size);
         self.free.try_acquire_many(size).ok()?.forget();
-        Some(Taken {
-            share: Arc::clone(self),
+        Some(Reservation {
+            sub_pool: Arc::clone(self),
             size: size as usize,
         })
     }
 
-    async fn take(self: Arc<Self>, size: usize) -> Taken {
-        let size = self.fitting(size);
-        let waits = Wanted::count(&self.wanted);
+    async fn reserve(self: Arc<Self>, size: usize) -> Reservation {
+        let size = self.clamp_size(size);
+        let guard = WaiterGuard::new(&self.waiters);
         let permit = self.free.acquire_many(size).await;
         permit.expect("nobody closes it").forget();
-        drop(waits);
-        Taken {
+        drop(guard);
+        Reservation {
             size: size as usize,
-            share: self,
+            sub_pool: self,
         }
     }
 }
 
 /// Counts somebody who waits until it is dropped.
-struct Wanted<'a>(&'a AtomicUsize);
+struct WaiterGuard<'a>(&'a AtomicUsize);
 
-impl Wanted<'_> {
-    fn count(wanted: &AtomicUsize) -> Wanted<'_> {
-        wanted.fetch_add(1, Ordering::Relaxed);
-        Wanted(wanted)
+impl WaiterGuard<'_> {
+    fn new(waiters: &AtomicUsize) -> WaiterGuard<'_> {
+        waiters.fetch_add(1, Ordering::Relaxed);
+        WaiterGuard(waiters)
     }
 }
 
-impl Drop for Wanted<'_> {
+impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -253,31 +258,31 @@ impl Drop for Wanted<'_> {
 
 /// Room that is taken, and given back when dropped.
 #[derive(Debug)]
-pub struct Taken {
-    share: Arc<Share>,
+pub struct Reservation {
+    sub_pool: Arc<SubPool>,
     size: usize,
 }
 
-impl Taken {
+impl Reservation {
     /// Whether others wait for it.
-    pub fn is_wanted(&self) -> bool {
-        self.share.is_wanted()
+    pub fn has_waiters(&self) -> bool {
+        self.sub_pool.has_waiters()
     }
 
     /// It is for more or less than was thought. More is taken as far as there is room, and nobody is waited for.
     fn resize(&mut self, size: usize) {
         if size < self.size {
-            self.share.free.add_permits(self.size - size);
+            self.sub_pool.free.add_permits(self.size - size);
             self.size = size;
         } else {
-            self.size += self.share.free.forget_permits(size - self.size);
+            self.size += self.sub_pool.free.forget_permits(size - self.size);
         }
     }
 }
 
-impl Drop for Taken {
+impl Drop for Reservation {
     fn drop(&mut self) {
-        self.share.free.add_permits(self.size);
+        self.sub_pool.free.add_permits(self.size);
     }
 }
 
@@ -289,18 +294,21 @@ mod tests {
 
     const KIB: usize = 1024;
 
-    fn room(bytes: usize) -> Room {
-        Room::new(Some(bytes as i64), None)
+    fn pool(bytes: usize) -> MemoryPool {
+        MemoryPool::new(Some(bytes as i64), None)
     }
 
     #[test]
     fn memory_decides_where_nothing_is_given() {
-        let free = |room: Room| room.produce.size;
-        assert_eq!(free(Room::new(None, Some(1 << 30))), (1 << 30) / 8);
-        assert_eq!(free(Room::new(Some(1 << 20), Some(1 << 30))), 1 << 19);
-        let container = Room::new(None, Some(128 << 20));
+        let free = |pool: MemoryPool| pool.produce.size;
+        assert_eq!(free(MemoryPool::new(None, Some(1 << 30))), (1 << 30) / 8);
+        assert_eq!(free(MemoryPool::new(Some(1 << 20), Some(1 << 30))), 1 << 19);
+        let container = MemoryPool::new(None, Some(128 << 20));
         assert_eq!(container.socket_bytes, Some(128 << 10));
-        for unbounded in [Room::new(Some(-1), Some(1 << 30)), Room::new(None, None)] {
+        for unbounded in [
+            MemoryPool::new(Some(-1), Some(1 << 30)),
+            MemoryPool::new(None, None),
+        ] {
             assert_eq!(
                 (unbounded.request_bytes_max, unbounded.socket_bytes),
                 (usize::MAX, None)
@@ -311,55 +319,60 @@ mod tests {
 
     #[test]
     fn whoever_waits_has_its_turn_before_others() {
-        let room = room(1000 * KIB);
-        let (large, small) = (Wish::Produce(400 * KIB), Wish::Produce(100 * KIB));
-        let first = room.try_take(large).unwrap();
-        let mut second = room.take(large);
+        let memory_pool = pool(1000 * KIB);
+        let (large, small) = (RequestClass::Produce(400 * KIB), RequestClass::Produce(100 * KIB));
+        let first = memory_pool.try_reserve(large).unwrap();
+        let mut second = memory_pool.reserve(large);
         assert!(second.as_mut().now_or_never().is_none());
-        assert!(first.is_wanted());
+        assert!(first.has_waiters());
         assert!(
-            room.try_take(small).is_none(),
+            memory_pool.try_reserve(small).is_none(),
             "there is room, and somebody waits for it"
         );
         drop(first);
         let second = second.now_or_never().unwrap();
-        assert!(!second.is_wanted());
-        assert!(room.try_take(small).is_some());
+        assert!(!second.has_waiters());
+        assert!(memory_pool.try_reserve(small).is_some());
     }
 
     #[test]
     fn what_is_larger_than_the_room_is_served_alone() {
-        let room = room(1000 * KIB);
-        let huge = room.try_take(Wish::Produce(9000 * KIB)).unwrap();
-        assert!(room.try_take(Wish::Produce(70 * KIB)).is_none());
+        let memory_pool = pool(1000 * KIB);
+        let huge = memory_pool
+            .try_reserve(RequestClass::Produce(9000 * KIB))
+            .unwrap();
+        assert!(memory_pool.try_reserve(RequestClass::Produce(70 * KIB)).is_none());
         assert!(
-            room.try_take(Wish::Produce(10 * KIB)).is_some(),
+            memory_pool.try_reserve(RequestClass::Produce(10 * KIB)).is_some(),
             "small ones go on"
         );
-        assert!(room.try_take(Wish::Other(20 * KIB)).is_some(), "others too");
+        assert!(
+            memory_pool.try_reserve(RequestClass::Other(20 * KIB)).is_some(),
+            "others too"
+        );
         drop(huge);
-        assert!(room.try_take(Wish::Produce(70 * KIB)).is_some());
+        assert!(memory_pool.try_reserve(RequestClass::Produce(70 * KIB)).is_some());
     }
 
     #[test]
     fn the_more_are_silent_the_shorter_they_are_waited_for() {
-        let room = room(1000 * KIB);
-        (0..10).for_each(|_| room.lost_patience());
-        assert_eq!(room.patience(), PATIENCE / 8);
-        (0..10).for_each(|_| room.gained_patience());
-        assert_eq!(room.patience(), PATIENCE);
+        let memory_pool = pool(1000 * KIB);
+        (0..10).for_each(|_| memory_pool.record_stall());
+        assert_eq!(memory_pool.stall_timeout(), STALL_TIMEOUT / 8);
+        (0..10).for_each(|_| memory_pool.record_progress());
+        assert_eq!(memory_pool.stall_timeout(), STALL_TIMEOUT);
     }
 
     #[test]
     fn answers_take_what_the_last_ones_took() {
-        let room = room(1000 * KIB);
-        let mut held = Vec::new();
-        while let Some(mut taken) = room.answer().now_or_never() {
-            room.answered(&mut taken, 60 * KIB);
-            held.push(taken);
+        let memory_pool = pool(1000 * KIB);
+        let mut current = Vec::new();
+        while let Some(mut reservation) = memory_pool.reserve_response().now_or_never() {
+            memory_pool.resize_response(&mut reservation, 60 * KIB);
+            current.push(reservation);
         }
-        assert_eq!(held.len(), 4, "a quarter holds four of them");
-        held.pop();
-        assert!(room.answer().now_or_never().is_some());
+        assert_eq!(current.len(), 4, "a quarter holds four of them");
+        current.pop();
+        assert!(memory_pool.reserve_response().now_or_never().is_some());
     }
 }

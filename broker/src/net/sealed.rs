@@ -16,49 +16,50 @@ use tokio::net::TcpStream;
 /// What a record holds at most, in bytes.
 pub const RECORD_MAX: usize = 16 * 1024;
 /// What a record has around that at most.
-const AROUND_RECORD: usize = 256;
+const RECORD_OVERHEAD: usize = 256;
 /// What passes in one piece.
-pub const PIECE_MAX: usize = 4 * RECORD_MAX;
+pub const CHUNK_MAX: usize = 4 * RECORD_MAX;
 /// A buffer grows by itself for bytes that are here, up to this size: that of a large request was made for it alone.
-const GROWN_MAX: usize = 20 * 1024;
+const AUTO_GROW_MAX: usize = 20 * 1024;
 /// As much is copied at once. The C library copies from 4 KiB on in another way, which takes some processors several times as long.
-const COPIED_MAX: usize = 2 * 1024;
+const COPY_CHUNK_MAX: usize = 2 * 1024;
 /// What rustls keeps for bytes that it has not opened yet, when it is asked to read again.
-const KEPT_BY_RUSTLS: usize = 4 * 1024;
+const RUSTLS_BUFFER_BYTES: usize = 4 * 1024;
 
 thread_local! {
     /// Where a piece is put together or taken apart.
-    static BENCH: RefCell<Vec<u8>> = RefCell::new(vec![0; PIECE_MAX]);
+    static BENCH: RefCell<Vec<u8>> = RefCell::new(vec![0; CHUNK_MAX]);
 }
 
 /// Lends the thread's place for a piece.
-pub fn on_the_bench<T>(work: impl FnOnce(&mut [u8]) -> T) -> T {
-    BENCH.with_borrow_mut(|bench| work(bench))
+pub fn with_scratch_buffer<T>(work: impl FnOnce(&mut [u8]) -> T) -> T {
+    BENCH.with_borrow_mut(|scratch| work(scratch))
 }
 
 /// A connection whose ends have shown who they are.
-pub struct Sealed {
+#[doc(alias = "SslTransportLayer")]
+pub struct TlsConnection {
     stream: TcpStream,
     tls: Connection,
     /// Bytes that were opened and had no place in the buffer of whoever read.
-    rest: BytesMut,
+    overflow: BytesMut,
     /// The other end has sent all that it will.
-    is_over: bool,
+    is_eof: bool,
     /// rustls holds more than it needs while nothing comes.
-    is_swollen: bool,
+    needs_shrink: bool,
 }
 
-impl Sealed {
+impl TlsConnection {
     /// Goes on where the handshake ended.
-    pub fn new(stream: TcpStream, mut tls: Connection) -> Sealed {
+    pub fn new(stream: TcpStream, mut tls: Connection) -> TlsConnection {
         // Whoever writes seals a piece at a time, and the next when that has left.
         tls.set_buffer_limit(None);
-        Sealed {
+        TlsConnection {
             stream,
             tls,
-            rest: BytesMut::new(),
-            is_over: false,
-            is_swollen: true,
+            overflow: BytesMut::new(),
+            is_eof: false,
+            needs_shrink: true,
         }
     }
 
@@ -69,7 +70,7 @@ impl Sealed {
 
     /// As [`super::socket::Socket::readable`].
     pub async fn readable(&self) -> io::Result<()> {
-        match self.rest.is_empty() && self.tls.wants_read() {
+        match self.overflow.is_empty() && self.tls.wants_read() {
             true => self.stream.readable().await,
             false => Ok(()),
         }
@@ -77,66 +78,66 @@ impl Sealed {
 
     /// As [`super::socket::Socket::try_read_buf`].
     pub fn try_read_buf(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
-        if !self.rest.is_empty() {
-            return Ok(self.take_rest(buffer));
+        if !self.overflow.is_empty() {
+            return Ok(self.drain_overflow(buffer));
         }
         // The handshake may have brought the first request with it.
-        let mut taken = self.take_opened(buffer)?;
-        on_the_bench(|bench| {
-            while taken == 0 && !self.is_over {
-                let wanted = free(buffer).max(RECORD_MAX) + AROUND_RECORD;
-                let size = wanted.min(bench.len());
-                match self.stream.try_read(&mut bench[..size]) {
-                    Ok(0) => self.is_over = true,
-                    Ok(came) => taken = self.open(&bench[..came], buffer)?,
+        let mut read = self.drain_plaintext(buffer)?;
+        with_scratch_buffer(|scratch| {
+            while read == 0 && !self.is_eof {
+                let requested = spare_capacity(buffer).max(RECORD_MAX) + RECORD_OVERHEAD;
+                let size = requested.min(scratch.len());
+                match self.stream.try_read(&mut scratch[..size]) {
+                    Ok(0) => self.is_eof = true,
+                    Ok(received) => read = self.decrypt(&scratch[..received], buffer)?,
                     Err(error) => {
                         self.shrink();
                         return Err(error);
                     }
                 }
             }
-            Ok(taken)
+            Ok(read)
         })
     }
 
     /// As [`super::socket::Socket::peek`].
     pub async fn peek(&mut self, first: &mut [u8]) -> io::Result<usize> {
-        while self.rest.is_empty() {
+        while self.overflow.is_empty() {
             self.readable().await?;
-            let mut came = BytesMut::with_capacity(first.len());
-            match self.try_read_buf(&mut came) {
+            let mut received = BytesMut::with_capacity(first.len());
+            match self.try_read_buf(&mut received) {
                 Ok(0) => return Ok(0),
                 Ok(_) => {
-                    came.unsplit(std::mem::take(&mut self.rest));
-                    self.rest = came;
+                    received.unsplit(std::mem::take(&mut self.overflow));
+                    self.overflow = received;
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 Err(error) => return Err(error),
             }
         }
-        let seen = first.len().min(self.rest.len());
-        first[..seen].copy_from_slice(&self.rest[..seen]);
-        Ok(seen)
+        let peeked = first.len().min(self.overflow.len());
+        first[..peeked].copy_from_slice(&self.overflow[..peeked]);
+        Ok(peeked)
     }
 
-    fn take_rest(&mut self, buffer: &mut BytesMut) -> usize {
-        let fitting = self.rest.len().min(free(buffer));
-        buffer.extend_from_slice(&self.rest[..fitting]);
-        match fitting == self.rest.len() {
-            true => self.rest = BytesMut::new(),
-            false => drop(self.rest.split_to(fitting)),
+    fn drain_overflow(&mut self, buffer: &mut BytesMut) -> usize {
+        let fitting = self.overflow.len().min(spare_capacity(buffer));
+        buffer.extend_from_slice(&self.overflow[..fitting]);
+        match fitting == self.overflow.len() {
+            true => self.overflow = BytesMut::new(),
+            false => drop(self.overflow.split_to(fitting)),
         }
         fitting
     }
 
     /// Opens the records that came. Returns how many bytes the buffer has gained.
-    fn open(&mut self, mut came: &[u8], buffer: &mut BytesMut) -> io::Result<usize> {
-        self.is_swollen |= KEPT_BY_RUSTLS < came.len();
-        let mut taken = 0;
-        while !came.is_empty() {
-            if self.tls.read_tls(&mut came)? == 0 {
+    fn decrypt(&mut self, mut received: &[u8], buffer: &mut BytesMut) -> io::Result<usize> {
+        self.needs_shrink |= RUSTLS_BUFFER_BYTES < received.len();
+        let mut read = 0;
+        while !received.is_empty() {
+            if self.tls.read_tls(&mut received)? == 0 {
                 // Nothing counts behind the other end's last word.
-                self.is_over = true;
+                self.is_eof = true;
                 break;
             }
             if let Err(error) = self.tls.process_new_packets() {
@@ -144,39 +145,39 @@ impl Sealed {
                 let _ = self.try_send();
                 return Err(io::Error::new(ErrorKind::InvalidData, error));
             }
-            taken += self.take_opened(buffer)?;
+            read += self.drain_plaintext(buffer)?;
         }
         if self.tls.wants_write() {
             // New keys were asked for. What does not leave now goes before the next answer.
             let _ = self.try_send();
         }
-        Ok(taken)
+        Ok(read)
     }
 
-    fn take_opened(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
+    fn drain_plaintext(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
         let before = buffer.len();
         let mut reader = self.tls.reader();
         loop {
-            let opened = match reader.fill_buf() {
+            let plaintext = match reader.fill_buf() {
                 Ok([]) => {
-                    self.is_over = true;
+                    self.is_eof = true;
                     break;
                 }
-                Ok(opened) => opened,
+                Ok(plaintext) => plaintext,
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break,
                 Err(error) => return Err(error),
             };
-            let fitting = match buffer.len() + opened.len() {
+            let fitting = match buffer.len() + plaintext.len() {
                 // They stand behind what had no place before.
-                _ if !self.rest.is_empty() => 0,
-                whole if whole <= GROWN_MAX => opened.len(),
-                _ => opened.len().min(free(buffer)),
+                _ if !self.overflow.is_empty() => 0,
+                whole if whole <= AUTO_GROW_MAX => plaintext.len(),
+                _ => plaintext.len().min(spare_capacity(buffer)),
             };
-            for piece in opened[..fitting].chunks(COPIED_MAX) {
-                buffer.extend_from_slice(piece);
+            for chunk in plaintext[..fitting].chunks(COPY_CHUNK_MAX) {
+                buffer.extend_from_slice(chunk);
             }
-            self.rest.extend_from_slice(&opened[fitting..]);
-            let size = opened.len();
+            self.overflow.extend_from_slice(&plaintext[fitting..]);
+            let size = plaintext.len();
             reader.consume(size);
         }
         Ok(buffer.len() - before)
@@ -184,9 +185,9 @@ impl Sealed {
 
     /// Gives back what rustls held for records that came in pieces.
     fn shrink(&mut self) {
-        if std::mem::take(&mut self.is_swollen) {
+        if std::mem::take(&mut self.needs_shrink) {
             // It makes room for the next read, and less than it has; nothing is there to read.
-            let _ = self.tls.read_tls(&mut Silence);
+            let _ = self.tls.read_tls(&mut WouldBlockReader);
         }
     }
 
@@ -194,18 +195,18 @@ impl Sealed {
     ///
     /// # Errors
     /// When the connection has failed.
-    pub fn seal(&mut self, pieces: &[IoSlice<'_>]) -> io::Result<()> {
-        let size: usize = pieces.iter().map(|piece| piece.len()).sum();
-        let short = pieces.iter().flat_map(|piece| piece.chunks(COPIED_MAX));
+    pub fn encrypt(&mut self, chunks: &[IoSlice<'_>]) -> io::Result<()> {
+        let size: usize = chunks.iter().map(|chunk| chunk.len()).sum();
+        let short = chunks.iter().flat_map(|chunk| chunk.chunks(COPY_CHUNK_MAX));
         let short: Vec<IoSlice<'_>> = short.map(IoSlice::new).collect();
         match self.tls.writer().write_vectored(&short)? {
-            sealed if sealed == size => Ok(()),
+            written if written == size => Ok(()),
             _ => Err(ErrorKind::WriteZero.into()),
         }
     }
 
     /// Whether sealed bytes have not left yet.
-    pub fn has_to_send(&self) -> bool {
+    pub fn has_pending_writes(&self) -> bool {
         self.tls.wants_write()
     }
 
@@ -215,16 +216,16 @@ impl Sealed {
     /// The socket's.
     pub async fn send(&mut self) -> io::Result<usize> {
         let (stream, tls) = (&self.stream, &mut self.tls);
-        let send = || tls.write_tls(&mut Raw(stream));
+        let send = || tls.write_tls(&mut RawSocket(stream));
         stream.async_io(Interest::WRITABLE, send).await
     }
 
     fn try_send(&mut self) -> io::Result<usize> {
-        self.tls.write_tls(&mut Raw(&self.stream))
+        self.tls.write_tls(&mut RawSocket(&self.stream))
     }
 }
 
-impl Drop for Sealed {
+impl Drop for TlsConnection {
     fn drop(&mut self) {
         // So that the other end can tell the end from a cut.
         self.tls.send_close_notify();
@@ -232,32 +233,32 @@ impl Drop for Sealed {
     }
 }
 
-impl fmt::Debug for Sealed {
+impl fmt::Debug for TlsConnection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Sealed")
+        f.debug_struct("TlsConnection")
             .field("stream", &self.stream)
             .finish_non_exhaustive()
     }
 }
 
-fn free(buffer: &BytesMut) -> usize {
+fn spare_capacity(buffer: &BytesMut) -> usize {
     buffer.capacity() - buffer.len()
 }
 
 /// The socket without tokio, which knows when it takes something.
-struct Raw<'a>(&'a TcpStream);
+struct RawSocket<'a>(&'a TcpStream);
 
-impl Write for Raw<'_> {
+impl Write for RawSocket<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.write_vectored(&[IoSlice::new(bytes)])
     }
 
-    fn write_vectored(&mut self, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
-        let mut nothing = SendAncillaryBuffer::default();
+    fn write_vectored(&mut self, chunks: &[IoSlice<'_>]) -> io::Result<usize> {
+        let mut no_ancillary = SendAncillaryBuffer::default();
         Ok(rustix::net::sendmsg(
             self.0,
-            pieces,
-            &mut nothing,
+            chunks,
+            &mut no_ancillary,
             SendFlags::NOSIGNAL,
         )?)
     }
@@ -268,9 +269,9 @@ impl Write for Raw<'_> {
 }
 
 /// Has nothing to read.
-struct Silence;
+struct WouldBlockReader;
 
-impl Read for Silence {
+impl Read for WouldBlockReader {
     fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
         Err(ErrorKind::WouldBlock.into())
     }
@@ -281,9 +282,9 @@ mod tests {
     use futures::FutureExt;
     use metadata::config::TlsVersion;
 
-    use super::super::inbox::{self, Inbox};
+    use super::super::inbox::{self, FrameReader};
     use super::super::socket::Socket;
-    use super::super::testing::both_ends;
+    use super::super::testing::tls_pair;
     use super::*;
 
     fn frame(size: usize) -> Vec<u8> {
@@ -293,23 +294,23 @@ mod tests {
     }
 
     /// Sends bytes in records that hold so many each.
-    async fn send(sealed: &mut Sealed, bytes: &[u8], in_record: usize) {
+    async fn send(written: &mut TlsConnection, bytes: &[u8], in_record: usize) {
         for record in bytes.chunks(in_record) {
-            sealed.seal(&[IoSlice::new(record)]).unwrap();
-            while sealed.has_to_send() {
-                sealed.send().await.unwrap();
+            written.encrypt(&[IoSlice::new(record)]).unwrap();
+            while written.has_pending_writes() {
+                written.send().await.unwrap();
             }
         }
     }
 
     /// The next frame; every wait for it is begun, dropped and begun anew.
-    async fn next(inbox: &mut Inbox, socket: &mut Socket) -> bytes::Bytes {
+    async fn next(frame_reader: &mut FrameReader, socket: &mut Socket) -> bytes::Bytes {
         loop {
-            if let Some(frame) = inbox.take_frame().unwrap() {
+            if let Some(frame) = frame_reader.take_frame().unwrap() {
                 return frame;
             }
-            match inbox.fill(socket).now_or_never() {
-                Some(read) => assert_eq!(read.unwrap(), inbox::Read::Some),
+            match frame_reader.fill(socket).now_or_never() {
+                Some(read) => assert_eq!(read.unwrap(), inbox::ReadOutcome::Data),
                 None => socket.tcp().readable().await.unwrap(),
             }
         }
@@ -318,8 +319,8 @@ mod tests {
     #[tokio::test]
     async fn requests_come_whole_however_their_records_are_cut() {
         for version in [TlsVersion::V1_2, TlsVersion::V1_3] {
-            let (server, mut client) = both_ends(version).await;
-            let (mut socket, mut inbox) = (Socket::Tls(Box::new(server)), Inbox::new(1 << 20));
+            let (server, mut client) = tls_pair(version).await;
+            let (mut socket, mut frame_reader) = (Socket::Tls(Box::new(server)), FrameReader::new(1 << 20));
             // Around the first read, a record, what is read at once, a buffer that is kept, and a piece.
             let sizes = [
                 1, 4092, 4093, 16_380, 16_381, 20_476, 20_477, 65_532, 65_533, 300_000,
@@ -336,24 +337,24 @@ mod tests {
             });
             for _ in 0..4 {
                 for sent in &frames {
-                    assert_eq!(next(&mut inbox, &mut socket).await, sent[4..]);
+                    assert_eq!(next(&mut frame_reader, &mut socket).await, sent[4..]);
                 }
             }
             for sent in &frames[..3] {
-                assert_eq!(next(&mut inbox, &mut socket).await, sent[4..]);
+                assert_eq!(next(&mut frame_reader, &mut socket).await, sent[4..]);
             }
             sent.await.unwrap();
-            while inbox.fill(&mut socket).await.unwrap() == inbox::Read::Some {}
+            while frame_reader.fill(&mut socket).await.unwrap() == inbox::ReadOutcome::Data {}
         }
     }
 
     /// A short record was put in front of the end of the long one before it, for which the buffer had no place.
     #[tokio::test]
     async fn bytes_stay_in_order_where_the_buffer_is_too_small() {
-        let (mut server, mut client) = both_ends(TlsVersion::V1_3).await;
+        let (mut server, mut client) = tls_pair(TlsVersion::V1_3).await;
         let sent = frame(RECORD_MAX + 96);
         for record in sent.chunks(RECORD_MAX) {
-            client.seal(&[IoSlice::new(record)]).unwrap();
+            client.encrypt(&[IoSlice::new(record)]).unwrap();
         }
         client.send().await.unwrap();
         let mut buffer = BytesMut::zeroed(5000);
@@ -361,7 +362,7 @@ mod tests {
             buffer.reserve(1);
             server.readable().await.unwrap();
             match server.try_read_buf(&mut buffer) {
-                Ok(came) => assert!(0 < came),
+                Ok(received) => assert!(0 < received),
                 Err(error) => assert_eq!(error.kind(), ErrorKind::WouldBlock),
             }
         }
@@ -370,7 +371,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_first_bytes_can_be_looked_at_and_are_still_there() {
-        let (mut server, mut client) = both_ends(TlsVersion::V1_3).await;
+        let (mut server, mut client) = tls_pair(TlsVersion::V1_3).await;
         send(&mut client, b"a request", 100).await;
         let mut first = [0; 4];
         assert_eq!(server.peek(&mut first).await.unwrap(), 4);
@@ -378,6 +379,6 @@ mod tests {
         let mut buffer = BytesMut::with_capacity(100);
         assert_eq!(server.try_read_buf(&mut buffer).unwrap(), 9);
         assert_eq!(&buffer[..], b"a request");
-        assert!(server.rest.is_empty());
+        assert!(server.overflow.is_empty());
     }
 }

@@ -4,65 +4,76 @@
 
 use std::io::{self, IoSlice};
 
-use super::page_cache::{is_cold, warm};
-use super::patience::Patience;
-use super::response::Part;
-use super::sealed::{PIECE_MAX, Sealed, on_the_bench};
+use super::page_cache::{is_cold, prefetch};
+use super::patience::WriteTimeout;
+use super::response::ResponsePart;
+use super::sealed::{CHUNK_MAX, TlsConnection, with_scratch_buffer};
 
 /// Sends all parts, as [`super::outbox::send`] does.
-pub async fn send(sealed: &mut Sealed, parts: &[Part], patience: Patience<'_>) -> io::Result<()> {
+pub async fn send(
+    tls_conn: &mut TlsConnection,
+    parts: &[ResponsePart],
+    timeout: WriteTimeout<'_>,
+) -> io::Result<()> {
     for part in parts {
-        if let Part::File(slice) = part
+        if let ResponsePart::File(slice) = part
             && 0 < slice.size
             && is_cold(slice)
         {
-            warm(slice).await?;
+            prefetch(slice).await?;
         }
     }
-    let mut next = Place::default();
-    while next.part < parts.len() || sealed.has_to_send() {
-        if !sealed.has_to_send() {
-            next = on_the_bench(|bench| seal_piece(sealed, parts, next, bench))?;
+    let mut next = Cursor::default();
+    while next.part < parts.len() || tls_conn.has_pending_writes() {
+        if !tls_conn.has_pending_writes() {
+            next = with_scratch_buffer(|scratch| encrypt_chunk(tls_conn, parts, next, scratch))?;
         }
-        patience.with(sealed.send()).await?;
+        timeout.run(tls_conn.send()).await?;
     }
     Ok(())
 }
 
 /// How far an answer is sealed.
 #[derive(Clone, Copy, Default)]
-struct Place {
+struct Cursor {
     part: usize,
     /// Bytes of that part.
-    done: usize,
+    offset: usize,
 }
 
 /// Seals the next piece. Returns where the one after it begins.
-fn seal_piece(sealed: &mut Sealed, parts: &[Part], mut next: Place, bench: &mut [u8]) -> io::Result<Place> {
-    let mut pieces = Vec::new();
-    let (mut left, mut free) = (PIECE_MAX, bench);
-    while let Some(part) = parts.get(next.part).filter(|_| 0 < left) {
+fn encrypt_chunk(
+    tls_conn: &mut TlsConnection,
+    parts: &[ResponsePart],
+    mut next: Cursor,
+    scratch: &mut [u8],
+) -> io::Result<Cursor> {
+    let mut chunks = Vec::new();
+    let (mut remaining, mut free) = (CHUNK_MAX, scratch);
+    while let Some(part) = parts.get(next.part).filter(|_| 0 < remaining) {
         let size = part.size();
-        let taken = left.min(size - next.done);
+        let len = remaining.min(size - next.offset);
         match part {
-            Part::Bytes(bytes) => pieces.push(IoSlice::new(&bytes[next.done..next.done + taken])),
-            Part::File(slice) => {
-                let (piece, rest) = free.split_at_mut(taken);
-                slice.file.read_exact_at(piece, slice.at + next.done as u64)?;
-                pieces.push(IoSlice::new(piece));
+            ResponsePart::Bytes(bytes) => chunks.push(IoSlice::new(&bytes[next.offset..next.offset + len])),
+            ResponsePart::File(slice) => {
+                let (chunk, rest) = free.split_at_mut(len);
+                slice
+                    .file
+                    .read_exact_at(chunk, slice.position + next.offset as u64)?;
+                chunks.push(IoSlice::new(chunk));
                 free = rest;
             }
         }
-        left -= taken;
-        next.done += taken;
-        if next.done == size {
-            next = Place {
+        remaining -= len;
+        next.offset += len;
+        if next.offset == size {
+            next = Cursor {
                 part: next.part + 1,
-                done: 0,
+                offset: 0,
             };
         }
     }
-    sealed.seal(&pieces)?;
+    tls_conn.encrypt(&chunks)?;
     Ok(next)
 }
 
@@ -76,12 +87,12 @@ mod tests {
     use metadata::config::TlsVersion;
 
     use super::super::response::FileSlice;
-    use super::super::testing::both_ends;
+    use super::super::testing::tls_pair;
     use super::*;
 
-    const NONE: Patience<'_> = Patience {
+    const NO_TIMEOUT: WriteTimeout<'_> = WriteTimeout {
         idle: None,
-        room: None,
+        memory_pool: None,
     };
 
     #[tokio::test]
@@ -93,20 +104,20 @@ mod tests {
         let written: Vec<u8> = (0..500_000_u32).map(|at| ((at * 31) >> 3) as u8).collect();
         file.write_at(&written, 0).unwrap();
         let slice = |at: usize, size: usize| {
-            Part::File(FileSlice {
+            ResponsePart::File(FileSlice {
                 file: Arc::clone(&file),
-                at: at as u64,
+                position: at as u64,
                 size,
             })
         };
         let parts = vec![
-            Part::Bytes(Bytes::from_static(b"header")),
+            ResponsePart::Bytes(Bytes::from_static(b"header")),
             slice(7, 16 * 1024 - 6),
             slice(0, 0),
             slice(100, 1),
-            Part::Bytes(Bytes::from(written.clone())),
+            ResponsePart::Bytes(Bytes::from(written.clone())),
             slice(3, 200_000),
-            Part::Bytes(Bytes::new()),
+            ResponsePart::Bytes(Bytes::new()),
             slice(499_999, 1),
         ];
         let expected = [
@@ -119,32 +130,37 @@ mod tests {
         ]
         .concat();
 
-        let (mut server, mut client) = both_ends(TlsVersion::V1_3).await;
+        let (mut server, mut client) = tls_pair(TlsVersion::V1_3).await;
         let sent = tokio::spawn(async move {
-            send(&mut server, &parts, NONE).await.unwrap();
+            send(&mut server, &parts, NO_TIMEOUT).await.unwrap();
         });
-        let mut came = BytesMut::with_capacity(expected.len());
+        let mut received = BytesMut::with_capacity(expected.len());
         loop {
             client.readable().await.unwrap();
-            match client.try_read_buf(&mut came) {
+            match client.try_read_buf(&mut received) {
                 Ok(0) => break,
                 Ok(_) => {}
                 Err(error) => assert_eq!(error.kind(), io::ErrorKind::WouldBlock),
             }
         }
         sent.await.unwrap();
-        assert!(came == expected, "{} of {} bytes", came.len(), expected.len());
+        assert!(
+            received == expected,
+            "{} of {} bytes",
+            received.len(),
+            expected.len()
+        );
     }
 
     #[tokio::test]
     async fn whoever_takes_nothing_in_is_given_up() {
-        let (mut server, _silent) = both_ends(TlsVersion::V1_3).await;
-        let parts = vec![Part::Bytes(Bytes::from(vec![7; 1 << 20])); 100];
-        let patience = Patience {
+        let (mut server, _silent) = tls_pair(TlsVersion::V1_3).await;
+        let parts = vec![ResponsePart::Bytes(Bytes::from(vec![7; 1 << 20])); 100];
+        let timeout = WriteTimeout {
             idle: Some(Duration::from_millis(10)),
-            room: None,
+            memory_pool: None,
         };
-        let lost = send(&mut server, &parts, patience).await.unwrap_err();
+        let lost = send(&mut server, &parts, timeout).await.unwrap_err();
         assert_eq!(lost.kind(), io::ErrorKind::TimedOut);
     }
 }

@@ -9,7 +9,7 @@ use net::Stream;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
-use super::sealed::Sealed;
+use super::sealed::TlsConnection;
 
 /// A connection.
 #[derive(Debug)]
@@ -17,14 +17,14 @@ pub enum Socket {
     /// In plain text: bytes go straight between the system and whoever has them.
     Plain(TcpStream),
     /// By TLS.
-    Tls(Box<Sealed>),
+    Tls(Box<TlsConnection>),
 }
 
 impl From<Stream> for Socket {
     fn from(stream: Stream) -> Socket {
         match stream.into_parts() {
             (stream, None) => Socket::Plain(stream),
-            (stream, Some(tls)) => Socket::Tls(Box::new(Sealed::new(stream, tls))),
+            (stream, Some(tls)) => Socket::Tls(Box::new(TlsConnection::new(stream, tls))),
         }
     }
 }
@@ -34,7 +34,7 @@ impl Socket {
     pub fn tcp(&self) -> &TcpStream {
         match self {
             Socket::Plain(stream) => stream,
-            Socket::Tls(sealed) => sealed.tcp(),
+            Socket::Tls(tls_conn) => tls_conn.tcp(),
         }
     }
 
@@ -45,7 +45,7 @@ impl Socket {
     pub async fn readable(&self) -> io::Result<()> {
         match self {
             Socket::Plain(stream) => stream.readable().await,
-            Socket::Tls(sealed) => sealed.readable().await,
+            Socket::Tls(tls_conn) => tls_conn.readable().await,
         }
     }
 
@@ -55,8 +55,8 @@ impl Socket {
     /// The socket's, `WouldBlock` while nothing is there, `InvalidData` when somebody has meddled with the bytes.
     pub fn try_read_buf(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
         match self {
-            Socket::Plain(stream) => read_what_is_there(stream, buffer),
-            Socket::Tls(sealed) => sealed.try_read_buf(buffer),
+            Socket::Plain(stream) => read_available(stream, buffer),
+            Socket::Tls(tls_conn) => tls_conn.try_read_buf(buffer),
         }
     }
 
@@ -67,21 +67,21 @@ impl Socket {
     pub async fn peek(&mut self, first: &mut [u8]) -> io::Result<usize> {
         match self {
             Socket::Plain(stream) => stream.peek(first).await,
-            Socket::Tls(sealed) => sealed.peek(first).await,
+            Socket::Tls(tls_conn) => tls_conn.peek(first).await,
         }
     }
 }
 
 /// A read that leaves room in the buffer has emptied the socket. The runtime is told so, which saves the call that would find nothing.
-fn read_what_is_there(stream: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
+fn read_available(stream: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
     let free = buffer.capacity() - buffer.len();
     let mut all = None;
     let read = stream.try_io(Interest::READABLE, || match stream.try_read_buf(buffer)? {
-        came if 0 < came && came < free => {
-            all = Some(came);
+        received if 0 < received && received < free => {
+            all = Some(received);
             Err(io::ErrorKind::WouldBlock.into())
         }
-        came => Ok(came),
+        received => Ok(received),
     });
     all.map_or(read, Ok)
 }

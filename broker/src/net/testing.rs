@@ -5,17 +5,17 @@ use net::Stream;
 use tls::Tls;
 use tokio::net::{TcpListener, TcpStream};
 
-use super::sealed::Sealed;
+use super::sealed::TlsConnection;
 
 /// Both ends of a connection.
-pub async fn both_ends(version: TlsVersion) -> (Sealed, Sealed) {
-    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-    let certificate = made.cert.pem();
+pub async fn tls_pair(version: TlsVersion) -> (TlsConnection, TlsConnection) {
+    let created = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    let certificate = created.cert.pem();
     let tls = Tls::open(&TlsSettings {
         prefix: String::new(),
         key_store: Some(Store::Inline(Secret::new(format!(
             "{}\n{certificate}",
-            made.signing_key.serialize_pem()
+            created.signing_key.serialize_pem()
         )))),
         key_password: None,
         trust_store: Some(Store::Inline(Secret::new(certificate))),
@@ -35,10 +35,13 @@ pub async fn both_ends(version: TlsVersion) -> (Sealed, Sealed) {
         Stream::accept(server, &tls),
         Stream::connect_tls(client, "localhost", &tls)
     );
-    (sealed(server.unwrap().0), sealed(client.unwrap().0))
+    (
+        tls_connection(server.unwrap().0),
+        tls_connection(client.unwrap().0),
+    )
 }
 
-fn sealed(stream: Stream) -> Sealed {
+fn tls_connection(stream: Stream) -> TlsConnection {
     let (stream, tls) = stream.into_parts();
-    Sealed::new(stream, tls.unwrap())
+    TlsConnection::new(stream, tls.unwrap())
 }

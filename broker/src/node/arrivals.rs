@@ -11,69 +11,77 @@ use metadata::image::Image;
 use metadata::record::ConfigResource;
 
 use super::Node;
-use crate::net::admission::Limits;
-use crate::quotas::AcceptRates;
+use crate::net::admission::ConnectionLimits;
+use crate::quotas::ConnectionRateLimits;
 
 const RATE: &str = "max.connection.creation.rate";
 
 /// What was set while brokers run, for one of them or for all.
-type Given<'a> = Option<&'a BTreeMap<String, String>>;
+type Overrides<'a> = Option<&'a BTreeMap<String, String>>;
 
 impl Node {
     /// How many connections there may be now, in all and from this address.
-    pub fn connection_limits(&self, host: IpAddr) -> Limits {
+    pub fn connection_limits(&self, host: IpAddr) -> ConnectionLimits {
         let image = &self.published.load().image;
-        let (own, cluster) = self.given(image);
-        let value = |key| broker_value(key, &self.config, &own, &cluster);
+        let (broker_config, cluster) = self.dynamic_configs(image);
+        let value = |key| broker_value(key, &self.config, &broker_config, &cluster);
         let overrides = value("max.connections.per.ip.overrides").text();
         let overrides = parse_per_ip_limits(&overrides.unwrap_or_default()).unwrap_or_default();
-        let of_address = overrides.get(&host.to_canonical()).copied();
-        Limits {
-            all: count(&value("max.connections")),
-            by_address: of_address
+        let ip_override = overrides.get(&host.to_canonical()).copied();
+        ConnectionLimits {
+            total: count(&value("max.connections")),
+            per_ip: ip_override
                 .map_or_else(|| count(&value("max.connections.per.ip")), |limit| limit as usize),
         }
     }
 
     /// One more connection has come to a listener: for how long nobody else is let in there.
-    pub fn accepted(&self, listener: &str) -> Duration {
+    pub fn record_connection(&self, listener: &str) -> Duration {
         let image = &self.published.load().image;
-        let (own, cluster) = self.given(image);
+        let (broker_config, cluster) = self.dynamic_configs(image);
         let rate = |value: Value| {
             let rate = value.integer().and_then(|rate| u32::try_from(rate).ok());
             rate.filter(|rate| *rate < i32::MAX as u32)
         };
-        let rates = AcceptRates {
-            listener: rate(listener_value(RATE, listener, &self.config, &own, &cluster)),
-            broker: match self.is_for_brokers_alone(listener) {
+        let rates = ConnectionRateLimits {
+            listener: rate(listener_value(
+                RATE,
+                listener,
+                &self.config,
+                &broker_config,
+                &cluster,
+            )),
+            broker: match self.is_dedicated_inter_broker(listener) {
                 true => None,
-                false => rate(broker_value(RATE, &self.config, &own, &cluster)),
+                false => rate(broker_value(RATE, &self.config, &broker_config, &cluster)),
             },
         };
-        self.quotas.accepted(listener, rates)
+        self.quotas.record_connection(listener, rates)
     }
 
     /// Whether one more connection may come from an address.
     ///
     /// # Errors
     /// How long it is kept waiting before it is closed.
-    pub fn admits(&self, listener: &str, host: IpAddr) -> Result<(), Duration> {
-        match self.is_for_brokers_alone(listener) {
+    pub fn check_ip_connection_rate(&self, listener: &str, host: IpAddr) -> Result<(), Duration> {
+        match self.is_dedicated_inter_broker(listener) {
             true => Ok(()),
-            false => self.quotas.admits(&self.published.load().image, host),
+            false => self
+                .quotas
+                .check_ip_connection_rate(&self.published.load().image, host),
         }
     }
 
     /// Whether clients have listeners of their own, and this is the brokers'.
-    fn is_for_brokers_alone(&self, listener: &str) -> bool {
+    fn is_dedicated_inter_broker(&self, listener: &str) -> bool {
         1 < self.settings.listeners.len() && listener == self.settings.inter_broker_listener
     }
 
-    fn given<'a>(&self, image: &'a Image) -> (Given<'a>, Given<'a>) {
-        let given = |resource| image.configs.get(&resource).map(AsRef::as_ref);
+    fn dynamic_configs<'a>(&self, image: &'a Image) -> (Overrides<'a>, Overrides<'a>) {
+        let overrides = |resource| image.configs.get(&resource).map(AsRef::as_ref);
         (
-            given(ConfigResource::Broker(self.id)),
-            given(ConfigResource::ClusterDefault),
+            overrides(ConfigResource::Broker(self.id)),
+            overrides(ConfigResource::ClusterDefault),
         )
     }
 }

@@ -11,22 +11,22 @@ use crate::storage::dirs::DirIndex;
 
 impl Node {
     /// By its override in an image, else by its file. A name that is not among `log.dirs` any more cordons nothing.
-    pub fn cordoned(&self, image: &Image) -> Vec<DirIndex> {
-        let given = image
+    pub fn cordoned_dirs(&self, image: &Image) -> Vec<DirIndex> {
+        let configured = image
             .config(&ConfigResource::Broker(self.id), CORDONED_LOG_DIRS)
             .or(self.config.raw_value(CORDONED_LOG_DIRS));
-        let names = given.unwrap_or_default().split(',');
-        let places = names.filter_map(|name| cordoned_indexes(name, &self.settings.log_dirs).ok());
-        let mut dirs: Vec<DirIndex> = places.flatten().map(DirIndex).collect();
+        let names = configured.unwrap_or_default().split(',');
+        let indexes = names.filter_map(|name| cordoned_indexes(name, &self.settings.log_dirs).ok());
+        let mut dirs: Vec<DirIndex> = indexes.flatten().map(DirIndex).collect();
         dirs.sort_unstable();
         dirs.dedup();
         dirs
     }
 
     /// Those that the controller must be told of. It reads a `*` in the override itself.
-    pub fn cordoned_untold(&self, image: &Image) -> Vec<DirectoryId> {
+    pub fn cordoned_dirs_to_report(&self, image: &Image) -> Vec<DirectoryId> {
         let dirs = self
-            .cordoned(image)
+            .cordoned_dirs(image)
             .into_iter()
             .filter(|_| !image.is_cordoned_dynamically(self.id));
         dirs.map(|dir| self.dirs.id(dir)).collect()

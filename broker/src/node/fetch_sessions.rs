@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 
 /// All fetch sessions.
 #[derive(Debug)]
+#[doc(alias = "FetchManager")]
 pub struct FetchSessions {
     cache: Mutex<FetchSessionCache>,
 }
@@ -40,10 +41,10 @@ impl FetchSessions {
     pub fn context(
         &self,
         request: SessionFetchRequest,
-        fresh: i32,
+        new_session_id: i32,
         now: Moment,
     ) -> Result<FetchContext, SessionRefusal> {
-        self.cache.lock().new_context(request, fresh, now)
+        self.cache.lock().new_context(request, new_session_id, now)
     }
 
     /// What the topic of a partition was called in a session.
@@ -52,14 +53,14 @@ impl FetchSessions {
     }
 
     /// Takes note of an answer's partitions; for each, whether the answer lists it.
-    pub fn answered(
+    pub fn record_response(
         &self,
         context: &FetchContext,
-        answers: &[(PartitionKey, PartitionReadResult)],
+        responses: &[(PartitionKey, PartitionReadResult)],
         image: &Image,
     ) -> Vec<ResponseInclusion> {
         if context.session().is_none() {
-            return vec![ResponseInclusion::Included; answers.len()];
+            return vec![ResponseInclusion::Included; responses.len()];
         }
         let mut names = BTreeMap::new();
         let mut name_of = |topic: &TopicKey| match topic {
@@ -70,9 +71,9 @@ impl FetchSessions {
             }
         };
         let mut cache = self.cache.lock();
-        answers
+        responses
             .iter()
-            .map(|(key, answer)| cache.record_response(context, key, *answer, || name_of(&key.topic)))
+            .map(|(key, response)| cache.record_response(context, key, *response, || name_of(&key.topic)))
             .collect()
     }
 }

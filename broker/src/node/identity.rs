@@ -11,15 +11,17 @@ use tls::Peer;
 ///
 /// # Errors
 /// Why not.
-pub fn expect_broker(nodes: &NodeSecurity, peer: &Peer, broker: BrokerId) -> Result<(), String> {
-    nodes.authorize_peer(peer)?;
-    let (who, named) = (&peer.principal, peer.node);
+pub fn verify_broker(node_security: &NodeSecurity, peer: &Peer, broker: BrokerId) -> Result<(), String> {
+    node_security.authorize_peer(peer)?;
+    let (principal, named) = (&peer.principal, peer.node);
     match named {
         None => Ok(()),
         Some((Role::Broker, NodeId(id))) if id == broker.0 => Ok(()),
         Some((Role::Broker, id)) => Err(format!(
-            "the certificate of {who} is that of broker {id}, not of {broker}"
+            "the certificate of {principal} is that of broker {id}, not of {broker}"
         )),
-        Some((Role::Controller, id)) => Err(format!("the certificate of {who} is that of controller {id}")),
+        Some((Role::Controller, id)) => Err(format!(
+            "the certificate of {principal} is that of controller {id}"
+        )),
     }
 }

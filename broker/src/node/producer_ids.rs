@@ -12,24 +12,25 @@ use millrace_proto::v1;
 use parking_lot::Mutex;
 use tracing::warn;
 
-use crate::controllers::Controllers;
+use crate::controllers::ControllerClient;
 use crate::controllers::admin;
 
 /// How long one question may take.
-const QUESTION_TIMEOUT: Duration = Duration::from_secs(10);
+const ALLOCATE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The producer ids of this broker.
-pub struct ProducerIdShelf {
+#[doc(alias = "ProducerIdManager")]
+pub struct ProducerIdPool {
     ids: Mutex<ProducerIdManager>,
     registration: Mutex<Option<(BrokerId, BrokerEpoch)>>,
-    controllers: Arc<Controllers>,
+    controllers: Arc<ControllerClient>,
     clock: Arc<dyn Clock>,
 }
 
-impl ProducerIdShelf {
+impl ProducerIdPool {
     /// An empty shelf.
-    pub fn new(controllers: Arc<Controllers>, clock: Arc<dyn Clock>) -> Arc<ProducerIdShelf> {
-        Arc::new(ProducerIdShelf {
+    pub fn new(controllers: Arc<ControllerClient>, clock: Arc<dyn Clock>) -> Arc<ProducerIdPool> {
+        Arc::new(ProducerIdPool {
             ids: Mutex::default(),
             registration: Mutex::default(),
             controllers,
@@ -38,10 +39,10 @@ impl ProducerIdShelf {
     }
 
     /// This incarnation may ask from now on.
-    pub fn registered(self: &Arc<Self>, broker: BrokerId, epoch: BrokerEpoch) {
+    pub fn on_registered(self: &Arc<Self>, broker: BrokerId, epoch: BrokerEpoch) {
         *self.registration.lock() = Some((broker, epoch));
         let effect = self.ids.lock().maybe_request_block(self.now());
-        self.carry_out(effect);
+        self.apply_effect(effect);
     }
 
     /// The next id.
@@ -50,7 +51,7 @@ impl ProducerIdShelf {
     /// [`NoProducerIdAvailable`] until a block has come.
     pub fn take(self: &Arc<Self>) -> Result<ProducerId, NoProducerIdAvailable> {
         let (taken, effect) = self.ids.lock().generate(self.now());
-        self.carry_out(effect);
+        self.apply_effect(effect);
         taken
     }
 
@@ -58,15 +59,15 @@ impl ProducerIdShelf {
         self.clock.now()
     }
 
-    fn carry_out(self: &Arc<Self>, effect: Option<Effect>) {
+    fn apply_effect(self: &Arc<Self>, effect: Option<Effect>) {
         let Some(Effect::RequestBlock) = effect else {
             return;
         };
-        let shelf = Arc::clone(self);
-        tokio::spawn(async move { shelf.ask().await });
+        let pool = Arc::clone(self);
+        tokio::spawn(async move { pool.request_block().await });
     }
 
-    async fn ask(&self) {
+    async fn request_block(&self) {
         let registration = *self.registration.lock();
         let Some((broker, epoch)) = registration else {
             self.ids.lock().on_request_failed(self.now());
@@ -76,9 +77,9 @@ impl ProducerIdShelf {
             broker: broker.0,
             broker_epoch: epoch.0,
         };
-        let answered = admin::forward(&self.controllers, command, QUESTION_TIMEOUT).await;
+        let response = admin::forward(&self.controllers, command, ALLOCATE_TIMEOUT).await;
         let now = self.now();
-        match answered {
+        match response {
             Ok(reply) => match reply.refusal {
                 None => self.ids.lock().on_block_allocated(
                     ProducerIdsBlock {

@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 
 /// Why the node cannot go on.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Reason {
+pub enum StopReason {
     /// The committed metadata cannot be followed.
     #[error("the metadata cannot be followed: {0}")]
     Metadata(String),
@@ -16,26 +16,26 @@ pub enum Reason {
 
 /// The request to stop; the first one counts.
 #[derive(Debug, Default)]
-pub struct Stop {
-    reason: OnceLock<Reason>,
-    asked: Notify,
+pub struct StopSignal {
+    reason: OnceLock<StopReason>,
+    notify: Notify,
 }
 
-impl Stop {
+impl StopSignal {
     /// Asks the node to stop.
-    pub fn request(&self, reason: Reason) {
+    pub fn request(&self, reason: StopReason) {
         // A later reason is a consequence of the first.
         let _ = self.reason.set(reason);
-        self.asked.notify_one();
+        self.notify.notify_one();
     }
 
     /// Waits until somebody asks.
-    pub async fn requested(&self) -> Reason {
+    pub async fn requested(&self) -> StopReason {
         loop {
             if let Some(reason) = self.reason.get() {
                 return reason.clone();
             }
-            self.asked.notified().await;
+            self.notify.notified().await;
         }
     }
 }

@@ -10,29 +10,29 @@ use metadata::access::{EntityName, QuotaEntity, QuotaKey, Rate};
 use metadata::image::Image;
 use wire::ApiKey;
 
-use super::meter::{Charged, Meter, Quota};
-use super::{Quotas, limit};
+use super::meter::{ActiveQuotas, Quota, QuotaMeter};
+use super::{QuotaManager, limit};
 
 /// A hundredth of a thread, in nanoseconds each second.
-const PERCENT: f64 = 1e7;
+const NANOS_PER_PERCENT: f64 = 1e7;
 
 /// What a connection knows of the quotas of its client.
 #[derive(Default)]
 pub struct ClientQuotas {
-    seen: Option<Seen>,
-    terms: Terms,
-    charged: Option<Arc<Charged>>,
+    cached: Option<CachedLookup>,
+    resolved: ResolvedQuotas,
+    active: Option<Arc<ActiveQuotas>>,
 }
 
 /// For whom, and in which image, it was looked.
-struct Seen {
+struct CachedLookup {
     image: MetadataOffset,
     user: String,
     client_id: String,
 }
 
 /// Who pays how much at most: for what is produced, for what is fetched, and for the time of threads.
-type Terms = [Option<(QuotaEntity, Rate)>; 3];
+type ResolvedQuotas = [Option<(QuotaEntity, Rate)>; 3];
 
 const KEYS: [QuotaKey; 3] = [
     QuotaKey::ProducerByteRate,
@@ -42,27 +42,33 @@ const KEYS: [QuotaKey; 3] = [
 
 impl ClientQuotas {
     /// The meter of a request. Call it only where there are quotas at all.
-    pub fn meter(&mut self, quotas: &Arc<Quotas>, image: &Image, user: &str, client_id: &str) -> Meter {
-        let is_known = self.seen.as_ref().is_some_and(|seen| {
+    pub fn meter(
+        &mut self,
+        quotas: &Arc<QuotaManager>,
+        image: &Image,
+        user: &str,
+        client_id: &str,
+    ) -> QuotaMeter {
+        let is_known = self.cached.as_ref().is_some_and(|seen| {
             seen.image == image.next_offset && seen.user == user && seen.client_id == client_id
         });
         if !is_known {
             self.look_up(quotas, image, user, client_id);
         }
-        Meter::of(self.charged.clone())
+        QuotaMeter::new(self.active.clone())
     }
 
-    fn look_up(&mut self, quotas: &Arc<Quotas>, image: &Image, user: &str, client_id: &str) {
-        let terms = KEYS.map(|key| {
+    fn look_up(&mut self, quotas: &Arc<QuotaManager>, image: &Image, user: &str, client_id: &str) {
+        let resolved = KEYS.map(|key| {
             let (entity, rate) = image.security.quotas.for_client(key, user, client_id)?;
-            Some((with_names(&entity, user, client_id), rate))
+            Some((resolve_defaults(&entity, user, client_id), rate))
         });
         // Who has waited for his turn keeps it while nothing changes for him.
-        if terms != self.terms {
-            self.charged = charged(quotas, &terms);
-            self.terms = terms;
+        if resolved != self.resolved {
+            self.active = active_quotas(quotas, &resolved);
+            self.resolved = resolved;
         }
-        self.seen = Some(Seen {
+        self.cached = Some(CachedLookup {
             image: image.next_offset,
             user: user.to_owned(),
             client_id: client_id.to_owned(),
@@ -70,25 +76,25 @@ impl ClientQuotas {
     }
 }
 
-fn charged(quotas: &Arc<Quotas>, terms: &Terms) -> Option<Arc<Charged>> {
-    let quota = |at: usize, scale: f64| {
-        let (entity, rate) = terms[at].clone()?;
+fn active_quotas(quotas: &Arc<QuotaManager>, resolved: &ResolvedQuotas) -> Option<Arc<ActiveQuotas>> {
+    let quota = |index: usize, scale: f64| {
+        let (entity, rate) = resolved[index].clone()?;
         Some(Quota {
-            account: quotas.account((KEYS[at], entity), QuotaBucket::new),
+            account: quotas.account((KEYS[index], entity), QuotaBucket::new),
             limit: limit(rate, scale),
         })
     };
-    let is_any = terms.iter().any(Option::is_some);
-    is_any.then(|| {
-        Arc::new(Charged::new(
+    let has_any = resolved.iter().any(Option::is_some);
+    has_any.then(|| {
+        Arc::new(ActiveQuotas::new(
             quotas,
-            [quota(0, 1.0), quota(1, 1.0), quota(2, PERCENT)],
+            [quota(0, 1.0), quota(1, 1.0), quota(2, NANOS_PER_PERCENT)],
         ))
     })
 }
 
 /// Who pays under a quota: a default one is everybody's own.
-fn with_names(entity: &QuotaEntity, user: &str, client_id: &str) -> QuotaEntity {
+fn resolve_defaults(entity: &QuotaEntity, user: &str, client_id: &str) -> QuotaEntity {
     let user = || EntityName::Named(user.to_owned());
     let client = || EntityName::Named(client_id.to_owned());
     match entity {
@@ -100,7 +106,7 @@ fn with_names(entity: &QuotaEntity, user: &str, client_id: &str) -> QuotaEntity 
 }
 
 /// Requests that nobody has to wait for: who is late with a heartbeat loses his partitions, and who logs in has taken nothing yet.
-pub fn is_free(api: ApiKey) -> bool {
+pub fn is_exempt(api: ApiKey) -> bool {
     matches!(
         api,
         ApiKey::Heartbeat

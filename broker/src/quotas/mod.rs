@@ -19,59 +19,60 @@ use ids::Moment;
 use metadata::access::{QuotaEntity, QuotaKey, Rate};
 use parking_lot::Mutex;
 
-pub use self::arrivals::AcceptRates;
-pub use self::client::{ClientQuotas, is_free};
-pub use self::meter::Meter;
+pub use self::arrivals::ConnectionRateLimits;
+pub use self::client::{ClientQuotas, is_exempt};
+pub use self::meter::QuotaMeter;
 
 /// How many accounts there are before it is looked for those that nobody needs any more. Clients may make up names.
-const ACCOUNTS_KEPT: usize = 1024;
+const SWEEP_THRESHOLD: usize = 1024;
 
 /// All accounts of this broker.
-pub struct Quotas {
+#[doc(alias = "ClientQuotaManager")]
+pub struct QuotaManager {
     clock: Arc<dyn Clock>,
     windows: QuotaWindows,
-    held: Mutex<Held>,
+    state: Mutex<Accounts>,
 }
 
-struct Held {
-    accounts: BTreeMap<Payer, Arc<Mutex<QuotaBucket>>>,
+struct Accounts {
+    accounts: BTreeMap<AccountKey, Arc<Mutex<QuotaBucket>>>,
     /// At so many accounts it is looked through them.
-    swept_at: usize,
+    sweep_at: usize,
 }
 
 /// Who pays for what: an entity with names of its own, also where its quota is a default.
-type Payer = (QuotaKey, QuotaEntity);
+type AccountKey = (QuotaKey, QuotaEntity);
 
-impl std::fmt::Debug for Quotas {
+impl std::fmt::Debug for QuotaManager {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Quotas")
+        f.debug_struct("QuotaManager")
             .field("windows", &self.windows)
             .finish_non_exhaustive()
     }
 }
 
-impl Quotas {
+impl QuotaManager {
     /// Nobody took anything yet.
-    pub fn new(windows: QuotaWindows, clock: Arc<dyn Clock>) -> Arc<Quotas> {
-        Arc::new(Quotas {
+    pub fn new(windows: QuotaWindows, clock: Arc<dyn Clock>) -> Arc<QuotaManager> {
+        Arc::new(QuotaManager {
             clock,
             windows,
-            held: Mutex::new(Held {
+            state: Mutex::new(Accounts {
                 accounts: BTreeMap::new(),
-                swept_at: ACCOUNTS_KEPT,
+                sweep_at: SWEEP_THRESHOLD,
             }),
         })
     }
 
     /// How many entities are to wait just now, by what they took.
-    pub fn throttled(&self) -> Vec<(QuotaKey, usize)> {
+    pub fn throttled_counts(&self) -> Vec<(QuotaKey, usize)> {
         let now = self.now();
-        let held = self.held.lock();
+        let state = self.state.lock();
         let count = |key: QuotaKey| {
-            let owes = |(payer, account): &(&Payer, &Arc<Mutex<QuotaBucket>>)| {
-                payer.0 == key && !account.lock().throttle_time(now).is_zero()
+            let is_throttled = |(account_key, account): &(&AccountKey, &Arc<Mutex<QuotaBucket>>)| {
+                account_key.0 == key && !account.lock().throttle_time(now).is_zero()
             };
-            held.accounts.iter().filter(owes).count()
+            state.accounts.iter().filter(is_throttled).count()
         };
         let keys = [
             QuotaKey::ProducerByteRate,
@@ -88,23 +89,23 @@ impl Quotas {
     /// The account of somebody, opened where there is none.
     fn account(
         &self,
-        payer: Payer,
+        account_key: AccountKey,
         open: impl FnOnce(QuotaWindows, Moment) -> QuotaBucket,
     ) -> Arc<Mutex<QuotaBucket>> {
         let now = self.now();
-        let mut held = self.held.lock();
-        if let Some(account) = held.accounts.get(&payer) {
+        let mut state = self.state.lock();
+        if let Some(account) = state.accounts.get(&account_key) {
             return Arc::clone(account);
         }
-        if held.swept_at <= held.accounts.len() {
+        if state.sweep_at <= state.accounts.len() {
             let is_needed = |account: &Arc<Mutex<QuotaBucket>>| {
                 1 < Arc::strong_count(account) || !account.lock().is_idle(now)
             };
-            held.accounts.retain(|_, account| is_needed(account));
-            held.swept_at = ACCOUNTS_KEPT.max(2 * held.accounts.len());
+            state.accounts.retain(|_, account| is_needed(account));
+            state.sweep_at = SWEEP_THRESHOLD.max(2 * state.accounts.len());
         }
         let account = Arc::new(Mutex::new(open(self.windows, now)));
-        held.accounts.insert(payer, Arc::clone(&account));
+        state.accounts.insert(account_key, Arc::clone(&account));
         account
     }
 }

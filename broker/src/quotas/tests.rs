@@ -12,42 +12,44 @@ use super::*;
 
 const ONE_SECOND: Duration = Duration::from_secs(1);
 
-struct World {
+struct Fixture {
     clock: Arc<SimClock>,
-    quotas: Arc<Quotas>,
+    quotas: Arc<QuotaManager>,
     image: Image,
 }
 
-fn world(quotas: &[(QuotaEntity, QuotaKey, f64)]) -> World {
+fn fixture(quotas: &[(QuotaEntity, QuotaKey, f64)]) -> Fixture {
     let clock = Arc::new(SimClock::new(WallMs(0)));
     let windows = QuotaWindows {
         count: 11,
         size: ONE_SECOND,
     };
-    let mut world = World {
-        quotas: Quotas::new(windows, Arc::clone(&clock) as Arc<dyn Clock>),
+    let mut fixture = Fixture {
+        quotas: QuotaManager::new(windows, Arc::clone(&clock) as Arc<dyn Clock>),
         clock,
         image: Image::default(),
     };
     for (entity, key, rate) in quotas {
-        world.set(entity.clone(), *key, *rate);
+        fixture.set(entity.clone(), *key, *rate);
     }
-    world
+    fixture
 }
 
-impl World {
+impl Fixture {
     fn set(&mut self, entity: QuotaEntity, key: QuotaKey, rate: f64) {
         self.image.security.quotas.set(entity, key, Rate::new(rate));
         self.image.next_offset = MetadataOffset(self.image.next_offset.0 + 1);
     }
 
-    fn meter(&self, connection: &mut ClientQuotas, user: &str, client_id: &str) -> Meter {
+    fn meter(&self, connection: &mut ClientQuotas, user: &str, client_id: &str) -> QuotaMeter {
         connection.meter(&self.quotas, &self.image, user, client_id)
     }
 
     /// What a fresh connection is to wait after it produced so much.
     fn produces(&self, connection: &mut ClientQuotas, user: &str, client_id: &str, bytes: usize) -> u64 {
-        self.meter(connection, user, client_id).produced(bytes).as_secs()
+        self.meter(connection, user, client_id)
+            .record_produce(bytes)
+            .as_secs()
     }
 }
 
@@ -57,22 +59,22 @@ fn named(name: &str) -> EntityName {
 
 #[test]
 fn all_connections_of_an_entity_take_from_one_quota() {
-    let world = world(&[(
+    let world = fixture(&[(
         QuotaEntity::User(named("alice")),
         QuotaKey::ProducerByteRate,
         1000.0,
     )]);
     let mut connections: [ClientQuotas; 3] = Default::default();
-    let [one, two, other] = &mut connections;
+    let [entry, two, other] = &mut connections;
     assert_eq!(
-        world.produces(one, "alice", "a", 3000),
+        world.produces(entry, "alice", "a", 3000),
         2,
         "the first second is free"
     );
     assert_eq!(world.produces(two, "alice", "b", 3000), 5);
     assert_eq!(world.produces(other, "bob", "a", 9000), 0);
     assert_eq!(
-        world.quotas.throttled()[0],
+        world.quotas.throttled_counts()[0],
         (QuotaKey::ProducerByteRate, 1),
         "users, not connections"
     );
@@ -87,9 +89,9 @@ fn a_default_quota_is_everybodys_own() {
         QuotaEntity::UserClient(Everybody, Everybody),
         QuotaEntity::UserClient(named("u1"), Everybody),
     ] {
-        let world = world(&[(entity.clone(), QuotaKey::ProducerByteRate, 1000.0)]);
-        let (mut one, mut two) = (ClientQuotas::default(), ClientQuotas::default());
-        assert_eq!(world.produces(&mut one, "u1", "c1", 3000), 2, "{entity:?}");
+        let world = fixture(&[(entity.clone(), QuotaKey::ProducerByteRate, 1000.0)]);
+        let (mut entry, mut two) = (ClientQuotas::default(), ClientQuotas::default());
+        assert_eq!(world.produces(&mut entry, "u1", "c1", 3000), 2, "{entity:?}");
         let second = match entity {
             QuotaEntity::UserClient(Named(_), _) => ("u1", "c2"),
             _ => ("u2", "c2"),
@@ -105,7 +107,7 @@ fn a_default_quota_is_everybodys_own() {
 #[test]
 fn a_quota_that_changes_or_goes_holds_for_open_connections() {
     let alice = QuotaEntity::User(named("alice"));
-    let mut world = world(&[(alice.clone(), QuotaKey::ProducerByteRate, 1000.0)]);
+    let mut world = fixture(&[(alice.clone(), QuotaKey::ProducerByteRate, 1000.0)]);
     let mut connection = ClientQuotas::default();
     assert_eq!(world.produces(&mut connection, "alice", "a", 1000), 0);
     world.set(alice.clone(), QuotaKey::ProducerByteRate, 100.0);
@@ -122,7 +124,7 @@ fn a_quota_that_changes_or_goes_holds_for_open_connections() {
 /// Two consumers share a quota, and one of them is always a little quicker.
 #[test]
 fn a_consumer_that_was_sent_away_with_nothing_has_the_next_turn() {
-    let world = world(&[(
+    let world = fixture(&[(
         QuotaEntity::User(named("alice")),
         QuotaKey::ConsumerByteRate,
         1000.0,
@@ -131,12 +133,12 @@ fn a_consumer_that_was_sent_away_with_nothing_has_the_next_turn() {
     let mut served = 0;
     for _ in 0..10 {
         let meter = world.meter(&mut quick, "alice", "a");
-        if meter.refuses_fetch().is_none() {
-            assert!(Duration::ZERO < meter.fetched(20_000));
+        if meter.fetch_throttle().is_none() {
+            assert!(Duration::ZERO < meter.record_fetch(20_000));
         }
         let meter = world.meter(&mut slow, "alice", "b");
-        if meter.refuses_fetch().is_none() {
-            meter.fetched(20_000);
+        if meter.fetch_throttle().is_none() {
+            meter.record_fetch(20_000);
             served += 1;
         }
         world.clock.advance(11 * ONE_SECOND);
@@ -146,7 +148,7 @@ fn a_consumer_that_was_sent_away_with_nothing_has_the_next_turn() {
 
 #[test]
 fn a_consumer_gets_what_one_window_gives_at_a_time() {
-    let world = world(&[(
+    let world = fixture(&[(
         QuotaEntity::Client(named("c")),
         QuotaKey::ConsumerByteRate,
         5000.0,
@@ -161,67 +163,70 @@ fn a_consumer_gets_what_one_window_gives_at_a_time() {
 
 #[test]
 fn the_time_of_threads_is_told_with_the_next_answer_and_never_more_than_a_window_of_it() {
-    let world = world(&[(
+    let world = fixture(&[(
         QuotaEntity::User(named("alice")),
         QuotaKey::RequestPercentage,
         50.0,
     )]);
     let mut connection = ClientQuotas::default();
     let meter = world.meter(&mut connection, "alice", "a");
-    assert!(meter.counts_work());
+    assert!(meter.has_request_quota());
     // Half a second of a thread is what a second gives, and the first second is free.
-    meter.worked(Duration::from_millis(600));
-    assert_eq!(meter.throttle(), Duration::from_millis(200));
-    meter.worked(Duration::from_secs(60));
-    assert_eq!(meter.throttle(), ONE_SECOND);
-    assert!(!Meter::default().counts_work());
+    meter.record_request_time(Duration::from_millis(600));
+    assert_eq!(meter.throttle_time(), Duration::from_millis(200));
+    meter.record_request_time(Duration::from_secs(60));
+    assert_eq!(meter.throttle_time(), ONE_SECOND);
+    assert!(!QuotaMeter::default().has_request_quota());
 }
 
 #[test]
 fn accounts_of_names_that_clients_make_up_are_forgotten() {
-    let world = world(&[(QuotaEntity::Client(Everybody), QuotaKey::ProducerByteRate, 1000.0)]);
+    let world = fixture(&[(QuotaEntity::Client(Everybody), QuotaKey::ProducerByteRate, 1000.0)]);
     let mut stays = ClientQuotas::default();
     assert_eq!(world.produces(&mut stays, "u", "stays", 12_000), 11);
-    for count in 0..20 * ACCOUNTS_KEPT {
-        if count % ACCOUNTS_KEPT == 0 {
+    for count in 0..20 * SWEEP_THRESHOLD {
+        if count % SWEEP_THRESHOLD == 0 {
             world.clock.advance(30 * ONE_SECOND);
         }
         world.produces(&mut ClientQuotas::default(), "u", &count.to_string(), 1);
     }
-    let held = world.quotas.held.lock().accounts.len();
-    assert!(held <= 3 * ACCOUNTS_KEPT, "{held} accounts");
-    let payer = (QuotaKey::ProducerByteRate, QuotaEntity::Client(named("stays")));
-    assert!(world.quotas.held.lock().accounts.contains_key(&payer));
+    let state = world.quotas.state.lock().accounts.len();
+    assert!(state <= 3 * SWEEP_THRESHOLD, "{state} accounts");
+    let account_key = (QuotaKey::ProducerByteRate, QuotaEntity::Client(named("stays")));
+    assert!(world.quotas.state.lock().accounts.contains_key(&account_key));
 }
 
 #[test]
 fn an_address_may_make_so_many_connections_and_others_their_own() {
     let ip = |name| QuotaEntity::Ip(name);
-    let world = world(&[
+    let world = fixture(&[
         (ip(Everybody), QuotaKey::ConnectionCreationRate, 1.0),
         (ip(named("10.0.0.7")), QuotaKey::ConnectionCreationRate, 2.0),
     ]);
     let admitted = |host: &str| {
         let host: IpAddr = host.parse().expect("an address");
         (0..100)
-            .filter(|_| world.quotas.admits(&world.image, host).is_ok())
+            .filter(|_| world.quotas.check_ip_connection_rate(&world.image, host).is_ok())
             .count()
     };
     assert_eq!(admitted("10.0.0.7"), 20);
     assert_eq!(admitted("10.0.0.8"), 10);
     assert_eq!(admitted("::ffff:10.0.0.9"), 10);
     let host = IpAddr::from([10, 0, 0, 8]);
-    assert_eq!(world.quotas.admits(&world.image, host), Err(ONE_SECOND));
+    assert_eq!(
+        world.quotas.check_ip_connection_rate(&world.image, host),
+        Err(ONE_SECOND)
+    );
     world.clock.advance(ONE_SECOND);
-    assert_eq!(world.quotas.admits(&world.image, host), Ok(()));
+    assert_eq!(world.quotas.check_ip_connection_rate(&world.image, host), Ok(()));
 }
 
 #[test]
 fn a_listener_and_the_broker_take_so_many_connections_in_a_second() {
-    let world = world(&[]);
-    let rates = |listener, broker| AcceptRates { listener, broker };
+    let world = fixture(&[]);
+    let rates = |listener, broker| ConnectionRateLimits { listener, broker };
     let free = |listener: &str, rates| {
-        let pauses = (0..1000).map(|_| world.quotas.accepted(listener, rates));
+        let pauses = (0..1000).map(|_| world.quotas.record_connection(listener, rates));
         pauses.take_while(Duration::is_zero).count()
     };
     assert_eq!(free("OUT", rates(None, None)), 1000);
@@ -232,6 +237,6 @@ fn a_listener_and_the_broker_take_so_many_connections_in_a_second() {
         149,
         "51 have come to the broker"
     );
-    let pause = world.quotas.accepted("OUT", rates(Some(1), None));
+    let pause = world.quotas.record_connection("OUT", rates(Some(1), None));
     assert_eq!(pause, ONE_SECOND, "never more than a window");
 }

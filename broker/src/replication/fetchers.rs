@@ -9,35 +9,35 @@ use ids::{BrokerId, PartitionId};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::leader;
-use super::order::FetchOrder;
+use super::order::FetcherCommand;
 use crate::essential;
 use crate::node::Node;
 
 /// Takes orders of the lanes until the node stops.
-pub async fn run(node: Arc<Node>, mut orders: UnboundedReceiver<FetchOrder>) {
-    let mut leaders: HashMap<BrokerId, UnboundedSender<FetchOrder>> = HashMap::new();
+pub async fn run(node: Arc<Node>, mut commands: UnboundedReceiver<FetcherCommand>) {
+    let mut leaders: HashMap<BrokerId, UnboundedSender<FetcherCommand>> = HashMap::new();
     let mut followed: HashMap<PartitionId, BrokerId> = HashMap::new();
-    while let Some(order) = orders.recv().await {
-        let partition = order.partition();
-        let next = match &order {
-            FetchOrder::Start { leader, .. } => Some(*leader),
-            FetchOrder::Stop(_) => None,
+    while let Some(command) = commands.recv().await {
+        let partition = command.partition();
+        let next = match &command {
+            FetcherCommand::Start { leader, .. } => Some(*leader),
+            FetcherCommand::Stop(_) => None,
         };
         if let Some(before) = followed.remove(&partition)
             && Some(before) != next
             && let Some(task) = leaders.get(&before)
         {
             // The task lives as long as its sender.
-            let _ = task.send(FetchOrder::Stop(partition));
+            let _ = task.send(FetcherCommand::Stop(partition));
         }
         if let Some(leader) = next {
             followed.insert(partition, leader);
             let task = leaders.entry(leader).or_insert_with(|| {
-                let (sender, orders) = unbounded_channel();
-                essential::spawn("fetcher", leader::run(Arc::clone(&node), leader, orders));
+                let (sender, commands) = unbounded_channel();
+                essential::spawn("fetcher", leader::run(Arc::clone(&node), leader, commands));
                 sender
             });
-            let _ = task.send(order);
+            let _ = task.send(command);
         }
     }
 }

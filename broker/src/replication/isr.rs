@@ -31,15 +31,15 @@ pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<IsrProposal>)
         }
         if let Some(request) = proposals.next_request(node.now()) {
             match send(&node, &request).await {
-                Some(answers) => {
+                Some(responses) => {
                     proposals.completed();
                     for proposal in request {
-                        let answer = answers.get(&proposal.partition).cloned();
-                        let answer = answer.unwrap_or(Err(IsrRefusal::Unexpected));
-                        if answer.is_err() {
-                            node.metrics.in_sync.failed.inc();
+                        let response = responses.get(&proposal.partition).cloned();
+                        let response = response.unwrap_or(Err(IsrRefusal::Unexpected));
+                        if response.is_err() {
+                            node.metrics.isr.failed.inc();
                         }
-                        deliver(&node, &proposal, answer);
+                        notify_partition(&node, &proposal, response);
                     }
                 }
                 None => proposals.on_request_failed(node.now()),
@@ -52,20 +52,20 @@ pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<IsrProposal>)
                 Some(proposal) => proposals.submit(proposal),
                 None => return,
             },
-            () = pause::over(pause) => {}
+            () = pause::sleep_or_pending(pause) => {}
         }
     }
 }
 
-type Answers = BTreeMap<PartitionId, Result<LeaderAndIsr, IsrRefusal>>;
+type PartitionResults = BTreeMap<PartitionId, Result<LeaderAndIsr, IsrRefusal>>;
 
 /// Nothing when the request failed as a whole.
-async fn send(node: &Arc<Node>, proposals: &[IsrProposal]) -> Option<Answers> {
+async fn send(node: &Arc<Node>, proposals: &[IsrProposal]) -> Option<PartitionResults> {
     let epoch = node.epoch()?;
     let command = v1::AlterPartitionRequest {
         broker: node.id.0,
         broker_epoch: epoch.0,
-        partitions: proposals.iter().map(proposed).collect(),
+        partitions: proposals.iter().map(to_proto).collect(),
     };
     let reply = match admin::forward(&node.controllers, command, REQUEST_TIMEOUT).await {
         Ok(reply) => reply,
@@ -78,10 +78,10 @@ async fn send(node: &Arc<Node>, proposals: &[IsrProposal]) -> Option<Answers> {
         warn!(kind = ?refusal.kind(), why = %refusal.message, "proposals for in-sync sets are refused as a whole");
         return None;
     }
-    Some(reply.partitions.into_iter().filter_map(outcome).collect())
+    Some(reply.partitions.into_iter().filter_map(parse_result).collect())
 }
 
-fn proposed(proposal: &IsrProposal) -> v1::PartitionProposal {
+fn to_proto(proposal: &IsrProposal) -> v1::PartitionProposal {
     v1::PartitionProposal {
         topic_id: proposal.partition.topic.to_string(),
         partition: proposal.partition.index.0,
@@ -99,14 +99,14 @@ fn proposed(proposal: &IsrProposal) -> v1::PartitionProposal {
     }
 }
 
-fn outcome(outcome: v1::PartitionOutcome) -> Option<(PartitionId, Result<LeaderAndIsr, IsrRefusal>)> {
+fn parse_result(outcome: v1::PartitionOutcome) -> Option<(PartitionId, Result<LeaderAndIsr, IsrRefusal>)> {
     let topic: Uuid = outcome.topic_id.parse().ok()?;
     let partition = PartitionId {
         topic: TopicId(topic),
         index: PartitionIndex(outcome.partition),
     };
     let result = match &outcome.refused {
-        Some(refusal) => Err(refused(refusal)),
+        Some(refusal) => Err(to_isr_refusal(refusal)),
         None => Ok(LeaderAndIsr {
             leader: outcome.leader.map(BrokerId),
             leader_epoch: LeaderEpoch(outcome.leader_epoch),
@@ -117,7 +117,7 @@ fn outcome(outcome: v1::PartitionOutcome) -> Option<(PartitionId, Result<LeaderA
     Some((partition, result))
 }
 
-fn refused(refusal: &v1::Refusal) -> IsrRefusal {
+fn to_isr_refusal(refusal: &v1::Refusal) -> IsrRefusal {
     match refusal.kind() {
         RefusalKind::IneligibleReplica => IsrRefusal::Ineligible,
         RefusalKind::UnknownTopicId | RefusalKind::UnknownTopic => IsrRefusal::UnknownTopic,
@@ -132,16 +132,18 @@ fn refused(refusal: &v1::Refusal) -> IsrRefusal {
     }
 }
 
-fn deliver(node: &Node, proposal: &IsrProposal, outcome: Result<LeaderAndIsr, IsrRefusal>) {
+fn notify_partition(node: &Node, proposal: &IsrProposal, outcome: Result<LeaderAndIsr, IsrRefusal>) {
     if let Err(refusal) = &outcome {
         debug!(partition = %proposal.partition, ?refusal, "a proposal for an in-sync set is refused");
     }
-    if let Some(hosted) = node.partitions.get(proposal.partition) {
-        let answer = AlterPartitionResult {
+    if let Some(handle) = node.partitions.get(proposal.partition) {
+        let response = AlterPartitionResult {
             leader_epoch: proposal.leader_epoch,
             partition_epoch: proposal.partition_epoch,
             outcome,
         };
-        hosted.lane.send(Event::IsrAnswered(proposal.partition, answer));
+        handle
+            .lane
+            .send(Event::AlterPartitionResponse(proposal.partition, response));
     }
 }

@@ -29,127 +29,128 @@ use tracing::{debug, info, warn};
 use wire::messages::fetch::FetchResponse;
 use wire::{ErrorCode, Records};
 
-use super::link::{Address, Link};
-use super::order::FetchOrder;
+use super::link::{BrokerAddress, BrokerClient};
+use super::order::FetcherCommand;
 use super::request;
-use crate::few::Few;
+use crate::few::SmallFutureSet;
 use crate::node::Node;
 use crate::pause;
 use crate::storage::event::Event;
-use crate::storage::follower::{FetchedPart, Work};
+use crate::storage::follower::{FetchedData, FollowerOp};
 
 /// How soon what a throttle holds back is looked at again.
-const THROTTLE_PAUSE: Duration = Duration::from_millis(50);
+const THROTTLE_BACKOFF: Duration = Duration::from_millis(50);
 
 /// What became of a fetch.
-type Fetched = (FetchRequestId, io::Result<(FetchResponse, Link)>);
+type FetchResult = (FetchRequestId, io::Result<(FetchResponse, BrokerClient)>);
 
 /// What became of something about one partition, under the leadership for which it was asked.
-type OfPartition = (PartitionId, LeaderEpoch, Answered);
+type PartitionCompletion = (PartitionId, LeaderEpoch, Completion);
 
 /// What was asked about one partition.
-enum Answered {
+enum Completion {
     /// Nothing became of it where the lane has taken up another role: it gives another order.
-    Worked(WorkKind, Option<LogWriteOutcome>),
-    LeaderEnd(Result<Offset, PartitionError>),
-    LeaderStart(Result<Offset, PartitionError>),
+    Applied(LogOpKind, Option<LogWriteOutcome>),
+    LeaderEndOffset(Result<Offset, PartitionError>),
+    LeaderStartOffset(Result<Offset, PartitionError>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WorkKind {
+enum LogOpKind {
     Append,
-    Cut,
+    Truncate,
 }
 
 /// Why nothing comes from the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Trouble {
-    Away,
-    NotLetIn,
-    NotTakenForABroker,
+enum ConnectFailure {
+    Unreachable,
+    AuthenticationFailed,
+    NotAuthorized,
 }
 
-struct Leader {
+#[doc(alias = "ReplicaFetcherThread")]
+struct FetcherTask {
     node: Arc<Node>,
     id: BrokerId,
     fetcher: ReplicaFetcher,
     /// The names of the partitions that are followed.
     followed: HashMap<PartitionId, TopicPartition>,
-    links: Vec<Link>,
-    fetches: Few<BoxFuture<'static, Fetched>>,
-    at_work: FuturesUnordered<BoxFuture<'static, OfPartition>>,
+    clients: Vec<BrokerClient>,
+    fetches: SmallFutureSet<BoxFuture<'static, FetchResult>>,
+    in_flight: FuturesUnordered<BoxFuture<'static, PartitionCompletion>>,
     /// Records of the answer that is being taken in.
     records: BTreeMap<PartitionId, Bytes>,
     /// What keeps this broker from the leader, as it was told last.
-    trouble: Option<Trouble>,
+    last_failure: Option<ConnectFailure>,
 }
 
 /// Fetches until the node stops.
-pub async fn run(node: Arc<Node>, id: BrokerId, mut orders: UnboundedReceiver<FetchOrder>) {
+pub async fn run(node: Arc<Node>, id: BrokerId, mut commands: UnboundedReceiver<FetcherCommand>) {
     let fetcher = ReplicaFetcher::new(id, node.settings.replica_fetch.backoff);
-    let mut leader = Leader {
+    let mut leader = FetcherTask {
         node,
         id,
         fetcher,
         followed: HashMap::new(),
-        links: Vec::new(),
-        fetches: Few::new(),
-        at_work: FuturesUnordered::new(),
+        clients: Vec::new(),
+        fetches: SmallFutureSet::new(),
+        in_flight: FuturesUnordered::new(),
         records: BTreeMap::new(),
-        trouble: None,
+        last_failure: None,
     };
     loop {
-        while let Ok(order) = orders.try_recv() {
-            leader.order(order);
+        while let Ok(command) = commands.try_recv() {
+            leader.handle_command(command);
         }
-        let pause = leader.send_what_is_due();
-        let is_at_work = !leader.at_work.is_empty();
+        let pause = leader.send_due_fetches();
+        let has_in_flight = !leader.in_flight.is_empty();
         tokio::select! {
-            order = orders.recv() => match order {
-                Some(order) => leader.order(order),
+            command = commands.recv() => match command {
+                Some(command) => leader.handle_command(command),
                 None => return,
             },
-            fetched = leader.fetches.ended() => fetched.into_iter().for_each(|fetched| leader.take(fetched)),
-            Some((partition, leader_epoch, answered)) = leader.at_work.next(), if is_at_work => {
-                leader.answered(partition, leader_epoch, answered);
+            fetched = leader.fetches.next_completed() => fetched.into_iter().for_each(|fetched| leader.on_fetch_result(fetched)),
+            Some((partition, leader_epoch, completion)) = leader.in_flight.next(), if has_in_flight => {
+                leader.on_completion(partition, leader_epoch, completion);
             }
-            () = pause::over(pause) => {}
+            () = pause::sleep_or_pending(pause) => {}
         }
     }
 }
 
-impl Leader {
-    fn order(&mut self, order: FetchOrder) {
-        match order {
-            FetchOrder::Start {
+impl FetcherTask {
+    fn handle_command(&mut self, command: FetcherCommand) {
+        match command {
+            FetcherCommand::Start {
                 partition,
                 name,
                 leader,
                 leader_epoch,
                 log,
-                watermark,
+                high_watermark,
             } => {
                 info!(partition = %name, %leader, %leader_epoch, from = log.end.0.0, "following");
                 self.followed.insert(partition, name);
                 let effects = self
                     .fetcher
-                    .add_partition(partition, leader_epoch, log, watermark);
-                self.carry_out(effects);
+                    .add_partition(partition, leader_epoch, log, high_watermark);
+                self.apply_effects(effects);
             }
-            FetchOrder::Stop(partition) => {
+            FetcherCommand::Stop(partition) => {
                 self.followed.remove(&partition);
                 self.fetcher.remove_partition(partition);
                 if self.fetcher.is_idle() {
-                    self.links.clear();
+                    self.clients.clear();
                 }
             }
         }
     }
 
     /// Sends what is due; then how long nothing is.
-    fn send_what_is_due(&mut self) -> Option<Duration> {
+    fn send_due_fetches(&mut self) -> Option<Duration> {
         loop {
-            match self.next() {
+            match self.next_action() {
                 FetchAction::Send(plan) => self.send(plan),
                 FetchAction::WaitUntil(moment) => return Some(moment.since(self.node.now())),
                 FetchAction::Wait => return None,
@@ -157,87 +158,87 @@ impl Leader {
         }
     }
 
-    fn next(&mut self) -> FetchAction {
+    fn next_action(&mut self) -> FetchAction {
         let (node, now) = (&self.node, self.node.now());
         if node.follower_throttle.lock().is_disabled() {
             return self.fetcher.next_action(now);
         }
         let (throttle, published) = (node.follower_throttle.lock(), node.published.load());
-        let mut holds_any = false;
+        let mut any_throttled = false;
         let next = self.fetcher.next_action_excluding(now, |partition, end| {
-            let copy = (partition, node.id);
-            let is_held = throttle.is_throttled(&published.image, copy)
-                && throttle.is_quota_exceeded(copy, end.0, 0, now);
-            holds_any |= is_held;
-            is_held
+            let replica = (partition, node.id);
+            let is_throttled = throttle.is_throttled(&published.image, replica)
+                && throttle.is_quota_exceeded(replica, end.0, 0, now);
+            any_throttled |= is_throttled;
+            is_throttled
         });
         match next {
-            FetchAction::WaitUntil(moment) if holds_any => {
-                FetchAction::WaitUntil(moment.min(now.after(THROTTLE_PAUSE)))
+            FetchAction::WaitUntil(moment) if any_throttled => {
+                FetchAction::WaitUntil(moment.min(now.after(THROTTLE_BACKOFF)))
             }
-            FetchAction::Wait if holds_any => FetchAction::WaitUntil(now.after(THROTTLE_PAUSE)),
+            FetchAction::Wait if any_throttled => FetchAction::WaitUntil(now.after(THROTTLE_BACKOFF)),
             next => next,
         }
     }
 
     /// Charges what came of a log that is committed so far, if it is throttled.
-    fn charge(&self, partition: PartitionId, bytes: usize, watermark: HighWatermark) {
-        let (mut throttle, copy) = (self.node.follower_throttle.lock(), (partition, self.node.id));
-        if throttle.is_throttled(&self.node.published.load().image, copy) {
-            throttle.record(copy, bytes as u64, watermark.0, self.node.now());
+    fn record_throttled_bytes(&self, partition: PartitionId, bytes: usize, high_watermark: HighWatermark) {
+        let (mut throttle, replica) = (self.node.follower_throttle.lock(), (partition, self.node.id));
+        if throttle.is_throttled(&self.node.published.load().image, replica) {
+            throttle.record(replica, bytes as u64, high_watermark.0, self.node.now());
         }
     }
 
     fn send(&mut self, plan: FetchPlan) {
-        let link = self.link_for(&plan);
+        let client = self.take_client(&plan);
         let address = self.address();
         let node = Arc::clone(&self.node);
-        let patience = node.settings.replica_fetch.socket_timeout;
+        let timeout = node.settings.replica_fetch.socket_timeout;
         let FetchPlan { request, fetches } = plan;
         self.fetches.push(Box::pin(async move {
             let result = async {
-                let mut link = usable(link, address, &node).await?;
-                let fetch = request::fetch(&node, &link.told.build_request(&fetches));
-                let response = link.call(request::FETCH_VERSION, &fetch, patience).await?;
+                let mut client = reuse_or_connect(client, address, &node).await?;
+                let fetch = request::fetch(&node, &client.fetch_session.build_request(&fetches));
+                let response = client.call(request::FETCH_VERSION, &fetch, timeout).await?;
                 match response.error_code.is_error() {
-                    true => link.told.on_error(),
-                    false => link.told.on_response(request::session_of(&response)),
+                    true => client.fetch_session.on_error(),
+                    false => client.fetch_session.on_response(request::session_id(&response)),
                 }
-                io::Result::Ok((response, link))
+                io::Result::Ok((response, client))
             };
             (request, result.await)
         }));
     }
 
     /// The connection over which the least is to be said.
-    fn link_for(&mut self, plan: &FetchPlan) -> Option<Link> {
-        let links = self.links.iter().enumerate();
-        let best = links.max_by_key(|(_, link)| link.told.count_unchanged(&plan.fetches));
-        let at = best.map(|(at, _)| at)?;
-        Some(self.links.swap_remove(at))
+    fn take_client(&mut self, plan: &FetchPlan) -> Option<BrokerClient> {
+        let clients = self.clients.iter().enumerate();
+        let best = clients.max_by_key(|(_, client)| client.fetch_session.count_unchanged(&plan.fetches));
+        let index = best.map(|(index, _)| index)?;
+        Some(self.clients.swap_remove(index))
     }
 
     /// Where the leader is now, by the newest image.
-    fn address(&self) -> Option<Address> {
+    fn address(&self) -> Option<BrokerAddress> {
         let published = self.node.published.load();
-        Address::of(
+        BrokerAddress::from_image(
             &published.image,
             self.id,
             &self.node.settings.inter_broker_listener,
         )
     }
 
-    fn take(&mut self, (request, result): Fetched) {
+    fn on_fetch_result(&mut self, (request, result): FetchResult) {
         match result {
-            Ok((response, link)) if response.error_code != ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
-                if self.trouble.take().is_some() {
+            Ok((response, client)) if response.error_code != ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
+                if self.last_failure.take().is_some() {
                     info!(leader = %self.id, "the leader can be reached again");
                 }
-                self.links.push(link);
-                self.fetched(request, response);
+                self.clients.push(client);
+                self.process_response(request, response);
             }
             result => {
-                self.tell(result.map(|_| ()));
+                self.log_failure(result.map(|_| ()));
                 self.fetcher.unreachable(request, self.node.now());
             }
         }
@@ -245,13 +246,15 @@ impl Leader {
 
     /// Tells what keeps this broker from its leader, and again when that becomes something else: one that was away may come back
     /// and not let this broker in.
-    fn tell(&mut self, result: io::Result<()>) {
-        let trouble = match &result {
-            Ok(()) => Trouble::NotTakenForABroker,
-            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Trouble::NotLetIn,
-            Err(_) => Trouble::Away,
+    fn log_failure(&mut self, result: io::Result<()>) {
+        let kind = match &result {
+            Ok(()) => ConnectFailure::NotAuthorized,
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                ConnectFailure::AuthenticationFailed
+            }
+            Err(_) => ConnectFailure::Unreachable,
         };
-        if self.trouble.replace(trouble) == Some(trouble) {
+        if self.last_failure.replace(kind) == Some(kind) {
             return;
         }
         match result {
@@ -260,9 +263,9 @@ impl Leader {
                 "the leader does not take this broker for one, and nothing is replicated from it; add the principal \
                  of this broker to its super.users"
             ),
-            Err(error) if trouble == Trouble::NotLetIn => {
-                let why = tls::describe_error(&error);
-                warn!(leader = %self.id, why, "this broker and the leader do not let each other in, and nothing is replicated from it");
+            Err(error) if kind == ConnectFailure::AuthenticationFailed => {
+                let reason = tls::describe_error(&error);
+                warn!(leader = %self.id, why = reason, "this broker and the leader do not let each other in, and nothing is replicated from it");
             }
             Err(error) => {
                 info!(leader = %self.id, error = tls::describe_error(&error), "the leader cannot be reached");
@@ -270,30 +273,30 @@ impl Leader {
         }
     }
 
-    fn answered(&mut self, partition: PartitionId, leader_epoch: LeaderEpoch, answered: Answered) {
+    fn on_completion(&mut self, partition: PartitionId, leader_epoch: LeaderEpoch, completion: Completion) {
         let (fetcher, now) = (&mut self.fetcher, self.node.now());
-        let effects = match answered {
-            Answered::Worked(_, None) => Vec::new(),
-            Answered::Worked(WorkKind::Append, Some(outcome)) => {
+        let effects = match completion {
+            Completion::Applied(_, None) => Vec::new(),
+            Completion::Applied(LogOpKind::Append, Some(outcome)) => {
                 fetcher.on_appended(partition, leader_epoch, outcome, now);
                 Vec::new()
             }
-            Answered::Worked(WorkKind::Cut, Some(outcome)) => {
+            Completion::Applied(LogOpKind::Truncate, Some(outcome)) => {
                 fetcher.on_truncated(partition, leader_epoch, outcome, now);
                 Vec::new()
             }
-            Answered::LeaderEnd(end) => {
+            Completion::LeaderEndOffset(end) => {
                 fetcher.on_latest_offset(partition, leader_epoch, end.map(LogEnd), now)
             }
-            Answered::LeaderStart(start) => {
+            Completion::LeaderStartOffset(start) => {
                 fetcher.on_earliest_offset(partition, leader_epoch, start.map(LogStart), now)
             }
         };
-        self.carry_out(effects);
+        self.apply_effects(effects);
     }
 
-    fn fetched(&mut self, request: FetchRequestId, response: FetchResponse) {
-        let mut answers = BTreeMap::new();
+    fn process_response(&mut self, request: FetchRequestId, response: FetchResponse) {
+        let mut responses = BTreeMap::new();
         self.records.clear();
         if response.error_code.is_error() {
             debug!(leader = %self.id, error = %response.error_code, "the leader refuses a fetch");
@@ -307,7 +310,7 @@ impl Leader {
                     topic: id,
                     index: PartitionIndex(data.partition_index),
                 };
-                let answer = match data.error_code {
+                let result = match data.error_code {
                     // An end that no log can have: to be asked again.
                     ErrorCode::NONE
                         if data.diverging_epoch.epoch != -1 && data.diverging_epoch.end_offset < 0 =>
@@ -322,147 +325,178 @@ impl Leader {
                         };
                         PartitionResponse::Diverging {
                             leader_end: theirs,
-                            local_end: self.own_epoch_end(partition, epoch),
+                            local_end: self.local_epoch_end(partition, epoch),
                         }
                     }
                     ErrorCode::NONE => PartitionResponse::Records {
                         high_watermark: HighWatermark(Offset(data.high_watermark)),
                         log_start: LogStart(Offset(data.log_start_offset)),
                     },
-                    error => PartitionResponse::Error(failure(error)),
+                    error => PartitionResponse::Error(classify_error(error)),
                 };
                 if let Records::Bytes(bytes) = data.records {
                     self.records.insert(partition, bytes);
                 }
-                answers.insert(partition, answer);
+                responses.insert(partition, result);
             }
         }
-        let effects = self.fetcher.on_response(request, &answers, self.node.now());
-        self.carry_out(effects);
+        let effects = self.fetcher.on_response(request, &responses, self.node.now());
+        self.apply_effects(effects);
     }
 
-    fn own_epoch_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
-        let hosted = self.node.partitions.get(partition)?;
-        match hosted.log.end_offset_for_epoch(epoch) {
+    fn local_epoch_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
+        let handle = self.node.partitions.get(partition)?;
+        match handle.log.end_offset_for_epoch(epoch) {
             partition_log::EpochEnd::Undefined => None,
             partition_log::EpochEnd::At { epoch, end } => Some(EpochEndOffset { epoch, end }),
         }
     }
 
-    fn carry_out(&mut self, effects: Vec<Effect>) {
+    fn apply_effects(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Append {
                     partition,
                     leader_epoch,
-                    at,
-                    high_watermark: watermark,
+                    at: index,
+                    high_watermark,
                     log_start,
                 } => {
                     let batches = self.records.remove(&partition).unwrap_or_default();
-                    self.charge(partition, batches.len(), watermark);
-                    let work = Work::Append {
-                        from: at.0,
+                    self.record_throttled_bytes(partition, batches.len(), high_watermark);
+                    let op = FollowerOp::Append {
+                        from: index.0,
                         batches,
-                        watermark,
+                        high_watermark,
                         log_start,
                     };
-                    self.work(partition, leader_epoch, work, WorkKind::Append);
+                    self.submit_to_lane(partition, leader_epoch, op, LogOpKind::Append);
                 }
                 Effect::TruncateTo {
                     partition,
                     leader_epoch,
                     to,
                 } => {
-                    self.work(partition, leader_epoch, Work::Truncate(to.0), WorkKind::Cut);
+                    self.submit_to_lane(
+                        partition,
+                        leader_epoch,
+                        FollowerOp::Truncate(to.0),
+                        LogOpKind::Truncate,
+                    );
                 }
                 Effect::TruncateFullyAndStartAt {
                     partition,
                     leader_epoch,
                     start,
                 } => {
-                    self.work(partition, leader_epoch, Work::Restart(start), WorkKind::Cut);
+                    self.submit_to_lane(
+                        partition,
+                        leader_epoch,
+                        FollowerOp::Restart(start),
+                        LogOpKind::Truncate,
+                    );
                 }
                 Effect::FetchLatestOffset {
                     partition,
                     leader_epoch,
                 } => {
-                    self.ask(partition, leader_epoch, request::LATEST, Answered::LeaderEnd);
+                    self.query_leader_offset(
+                        partition,
+                        leader_epoch,
+                        request::LATEST,
+                        Completion::LeaderEndOffset,
+                    );
                 }
                 Effect::FetchEarliestOffset {
                     partition,
                     leader_epoch,
                 } => {
-                    self.ask(partition, leader_epoch, request::EARLIEST, Answered::LeaderStart);
+                    self.query_leader_offset(
+                        partition,
+                        leader_epoch,
+                        request::EARLIEST,
+                        Completion::LeaderStartOffset,
+                    );
                 }
             }
         }
     }
 
-    fn work(&mut self, partition: PartitionId, leader_epoch: LeaderEpoch, work: Work, kind: WorkKind) {
+    fn submit_to_lane(
+        &mut self,
+        partition: PartitionId,
+        leader_epoch: LeaderEpoch,
+        op: FollowerOp,
+        kind: LogOpKind,
+    ) {
         let (done, mut outcome) = oneshot::channel();
-        let part = FetchedPart {
+        let part = FetchedData {
             partition,
             leader_epoch,
-            work,
+            op,
             done,
         };
         match self.node.partitions.get(partition) {
-            Some(hosted) => hosted.lane.bring(Event::Fetched(part)),
-            None => part.nobody_is_here(),
+            Some(handle) => handle.lane.send_or_run_inline(Event::Fetched(part)),
+            None => part.discard(),
         }
         match outcome.try_recv() {
             Err(oneshot::error::TryRecvError::Empty) => {}
-            done => return self.answered(partition, leader_epoch, Answered::Worked(kind, done.ok())),
+            done => return self.on_completion(partition, leader_epoch, Completion::Applied(kind, done.ok())),
         }
-        self.at_work.push(Box::pin(async move {
+        self.in_flight.push(Box::pin(async move {
             (
                 partition,
                 leader_epoch,
-                Answered::Worked(kind, outcome.await.ok()),
+                Completion::Applied(kind, outcome.await.ok()),
             )
         }));
     }
 
-    fn ask(
+    fn query_leader_offset(
         &mut self,
         partition: PartitionId,
         leader_epoch: LeaderEpoch,
         timestamp: i64,
-        answered: fn(Result<Offset, PartitionError>) -> Answered,
+        completion: fn(Result<Offset, PartitionError>) -> Completion,
     ) {
         let Some(name) = self.followed.get(&partition) else {
             return;
         };
-        let question = request::list_offsets(self.node.id, name, leader_epoch, timestamp);
-        let (link, address) = (self.links.pop(), self.address());
+        let list_offsets = request::list_offsets(self.node.id, name, leader_epoch, timestamp);
+        let (client, address) = (self.clients.pop(), self.address());
         let node = Arc::clone(&self.node);
-        let patience = node.settings.replica_fetch.socket_timeout;
-        self.at_work.push(Box::pin(async move {
+        let timeout = node.settings.replica_fetch.socket_timeout;
+        self.in_flight.push(Box::pin(async move {
             let result = async {
-                let mut link = usable(link, address, &node).await?;
-                link.call(request::LIST_OFFSETS_VERSION, &question, patience)
+                let mut client = reuse_or_connect(client, address, &node).await?;
+                client
+                    .call(request::LIST_OFFSETS_VERSION, &list_offsets, timeout)
                     .await
             };
             let offset = match result.await {
-                Ok(response) => request::offset_of(&response),
+                Ok(response) => request::parse_offset(&response),
                 Err(_) => Err(PartitionError::Retriable),
             };
-            (partition, leader_epoch, answered(offset))
+            (partition, leader_epoch, completion(offset))
         }));
     }
 }
 
 /// A connection to where the leader is now: the old one, if it leads there.
-async fn usable(link: Option<Link>, address: Option<Address>, node: &Node) -> io::Result<Link> {
+async fn reuse_or_connect(
+    client: Option<BrokerClient>,
+    address: Option<BrokerAddress>,
+    node: &Node,
+) -> io::Result<BrokerClient> {
     let address = address.ok_or_else(|| io::Error::other("the leader has no address"))?;
-    match link.filter(|link| link.is_good_for(&address, node.clock.now())) {
-        Some(link) => Ok(link),
-        None => Link::open(address, node.nodes.as_ref(), &*node.clock).await,
+    match client.filter(|client| client.is_usable_for(&address, node.clock.now())) {
+        Some(client) => Ok(client),
+        None => BrokerClient::connect(address, node.node_security.as_ref(), &*node.clock).await,
     }
 }
 
-fn failure(error: ErrorCode) -> PartitionError {
+fn classify_error(error: ErrorCode) -> PartitionError {
     match error {
         ErrorCode::OFFSET_OUT_OF_RANGE => PartitionError::OutOfRange,
         ErrorCode::FENCED_LEADER_EPOCH => PartitionError::FencedLeaderEpoch,

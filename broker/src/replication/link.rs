@@ -15,11 +15,11 @@ use sasl::SaslClient;
 use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use wire::{ApiVersion, CorrelationId, Request, frame};
 
-use crate::net::inbox::{Inbox, Read};
+use crate::net::inbox::{FrameReader, ReadOutcome};
 use crate::net::outbox;
 use crate::net::response::Response;
 use crate::net::socket::Socket;
-use crate::node::identity::expect_broker;
+use crate::node::identity::verify_broker;
 
 /// What this broker calls itself.
 pub const CLIENT_ID: &str = "millrace-replica";
@@ -35,7 +35,7 @@ const SASL_AUTHENTICATE_VERSION: ApiVersion = ApiVersion(2);
 
 /// Where a broker is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Address {
+pub struct BrokerAddress {
     /// Which.
     pub broker: BrokerId,
     /// A name or an address.
@@ -44,11 +44,11 @@ pub struct Address {
     pub port: u16,
 }
 
-impl Address {
+impl BrokerAddress {
     /// Where a broker is under a listener, if it has that.
-    pub fn of(image: &Image, broker: BrokerId, listener: &str) -> Option<Address> {
+    pub fn from_image(image: &Image, broker: BrokerId, listener: &str) -> Option<BrokerAddress> {
         let endpoint = image.brokers.get(&broker)?.endpoint(listener)?;
-        Some(Address {
+        Some(BrokerAddress {
             broker,
             host: endpoint.host.clone(),
             port: endpoint.port,
@@ -58,97 +58,102 @@ impl Address {
 
 /// An open connection.
 #[derive(Debug)]
-pub struct Link {
+#[doc(alias = "BrokerBlockingSender")]
+pub struct BrokerClient {
     socket: Socket,
-    inbox: Box<Inbox>,
-    address: Address,
-    next: i32,
+    frame_reader: Box<FrameReader>,
+    address: BrokerAddress,
+    next_correlation_id: i32,
     /// When another one is to take its place, because the login over it ends soon.
-    renewed_at: Option<Moment>,
+    reconnect_at: Option<Moment>,
     /// What its peer was told to fetch over it.
-    pub told: FetchSessionHandler,
+    pub fetch_session: FetchSessionHandler,
 }
 
-impl Link {
+impl BrokerClient {
     /// Dials. Where brokers speak TLS, the other end must show that it is this one; where they log in, this one does.
     ///
     /// # Errors
     /// The socket's; `TimedOut` when nobody answers; why the other end is no broker, or does not let this one in.
-    pub async fn open(address: Address, nodes: Option<&NodeSecurity>, clock: &dyn Clock) -> io::Result<Link> {
+    pub async fn connect(
+        address: BrokerAddress,
+        node_security: Option<&NodeSecurity>,
+        clock: &dyn Clock,
+    ) -> io::Result<BrokerClient> {
         let stream = net::dial(&address.host, address.port, DIAL_TIMEOUT).await?;
-        let Some(nodes) = nodes else {
-            return Ok(Link::over(Socket::Plain(stream), address));
+        let Some(node_security) = node_security else {
+            return Ok(BrokerClient::new(Socket::Plain(stream), address));
         };
-        let shown = async {
-            let (stream, peer) = nodes.connect_tls(stream, &address.host).await?;
-            let Some(login) = nodes.sasl_client() else {
-                expect_broker(nodes, &peer, address.broker).map_err(denied)?;
-                return Ok(Link::over(stream.into(), address));
+        let handshake = async {
+            let (stream, peer) = node_security.connect_tls(stream, &address.host).await?;
+            let Some(sasl_client) = node_security.sasl_client() else {
+                verify_broker(node_security, &peer, address.broker).map_err(denied)?;
+                return Ok(BrokerClient::new(stream.into(), address));
             };
-            let mut link = Link::over(stream.into(), address);
-            let lasts = link.log_in(login).await?;
-            link.renewed_at = lasts.map(|lasts| clock.now().after(lasts / 4 * 3));
-            Ok(link)
+            let mut client = BrokerClient::new(stream.into(), address);
+            let duration = client.authenticate(sasl_client).await?;
+            client.reconnect_at = duration.map(|duration| clock.now().after(duration / 4 * 3));
+            Ok(client)
         };
-        let shown = tokio::time::timeout(HANDSHAKE_TIMEOUT, shown).await;
-        shown.map_err(|_| io::ErrorKind::TimedOut)?
+        let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await;
+        handshake.map_err(|_| io::ErrorKind::TimedOut)?
     }
 
-    fn over(socket: Socket, address: Address) -> Link {
-        Link {
+    fn new(socket: Socket, address: BrokerAddress) -> BrokerClient {
+        BrokerClient {
             socket,
-            inbox: Box::new(Inbox::new(FRAME_BYTES_MAX)),
+            frame_reader: Box::new(FrameReader::new(FRAME_BYTES_MAX)),
             address,
-            next: 0,
-            renewed_at: None,
-            told: FetchSessionHandler::default(),
+            next_correlation_id: 0,
+            reconnect_at: None,
+            fetch_session: FetchSessionHandler::default(),
         }
     }
 
     /// Logs in as this broker does everywhere; gives how long that lasts.
-    async fn log_in(&mut self, login: &SaslClient) -> io::Result<Option<Duration>> {
-        let asked = SaslHandshakeRequest {
-            mechanism: login.mechanism().to_owned(),
+    async fn authenticate(&mut self, sasl_client: &SaslClient) -> io::Result<Option<Duration>> {
+        let request = SaslHandshakeRequest {
+            mechanism: sasl_client.mechanism().to_owned(),
         };
-        let offered = self.exchange(SASL_HANDSHAKE_VERSION, &asked).await?;
+        let offered = self.exchange(SASL_HANDSHAKE_VERSION, &request).await?;
         if offered.error_code.is_error() {
             let (broker, offered) = (self.address.broker, offered.mechanisms.join(", "));
             return Err(denied(format!(
                 "sasl.mechanism.inter.broker.protocol={}: broker {broker} has {offered} in sasl.enabled.mechanisms",
-                asked.mechanism
+                request.mechanism
             )));
         }
-        let (mut exchange, mut token) = login.start().await.map_err(denied)?;
+        let (mut exchange, mut token) = sasl_client.start().await.map_err(denied)?;
         loop {
-            let said = SaslAuthenticateRequest {
+            let message = SaslAuthenticateRequest {
                 auth_bytes: token.into(),
             };
-            let answered = self.exchange(SASL_AUTHENTICATE_VERSION, &said).await?;
-            if answered.error_code.is_error() {
-                let why = answered.error_message.unwrap_or_default();
-                return Err(denied(format!("the login is refused: {why}")));
+            let response = self.exchange(SASL_AUTHENTICATE_VERSION, &message).await?;
+            if response.error_code.is_error() {
+                let reason = response.error_message.unwrap_or_default();
+                return Err(denied(format!("the login is refused: {reason}")));
             }
             match exchange
-                .evaluate_challenge(&answered.auth_bytes)
+                .evaluate_challenge(&response.auth_bytes)
                 .map_err(denied)?
             {
                 Some(next) => token = next,
                 None => {
-                    let lasts = u64::try_from(answered.session_lifetime_ms).unwrap_or(0);
-                    return Ok((lasts != 0).then(|| Duration::from_millis(lasts)));
+                    let duration = u64::try_from(response.session_lifetime_ms).unwrap_or(0);
+                    return Ok((duration != 0).then(|| Duration::from_millis(duration)));
                 }
             }
         }
     }
 
     /// Whether it still leads to this address, and the login over it does not end soon: no fetch may meet its end.
-    pub fn is_good_for(&self, address: &Address, now: Moment) -> bool {
-        self.address == *address && self.renewed_at.is_none_or(|renewed_at| now < renewed_at)
+    pub fn is_usable_for(&self, address: &BrokerAddress, now: Moment) -> bool {
+        self.address == *address && self.reconnect_at.is_none_or(|reconnect_at| now < reconnect_at)
     }
 
     /// Whether the other end has closed it while nothing was asked, as a broker does that stops or finds it idle.
-    pub fn has_ended(&mut self) -> bool {
-        self.inbox.fill(&mut self.socket).now_or_never().is_some()
+    pub fn is_closed(&mut self) -> bool {
+        self.frame_reader.fill(&mut self.socket).now_or_never().is_some()
     }
 
     /// Sends a request and waits for its response. After an error the connection is good for nothing.
@@ -159,26 +164,26 @@ impl Link {
         &mut self,
         version: ApiVersion,
         request: &R,
-        patience: Duration,
+        timeout: Duration,
     ) -> io::Result<R::Response> {
-        let answered = tokio::time::timeout(patience, self.exchange(version, request)).await;
-        answered.map_err(|_| io::ErrorKind::TimedOut)?
+        let response = tokio::time::timeout(timeout, self.exchange(version, request)).await;
+        response.map_err(|_| io::ErrorKind::TimedOut)?
     }
 
     async fn exchange<R: Request>(&mut self, version: ApiVersion, request: &R) -> io::Result<R::Response> {
-        let correlation = CorrelationId(self.next);
-        self.next = self.next.wrapping_add(1);
+        let correlation = CorrelationId(self.next_correlation_id);
+        self.next_correlation_id = self.next_correlation_id.wrapping_add(1);
         let encoded = frame::request(version, correlation, Some(CLIENT_ID), request).map_err(invalid)?;
-        outbox::send(&mut self.socket, &Response::plain(encoded), None, None).await?;
+        outbox::send(&mut self.socket, &Response::new(encoded), None, None).await?;
         loop {
-            if let Some(frame) = self.inbox.take_frame().map_err(invalid)? {
-                let (answered, response) = frame::parse_response::<R>(version, frame).map_err(invalid)?;
-                if answered != correlation {
+            if let Some(frame) = self.frame_reader.take_frame().map_err(invalid)? {
+                let (result, response) = frame::parse_response::<R>(version, frame).map_err(invalid)?;
+                if result != correlation {
                     return Err(invalid("an answer to another request"));
                 }
                 return Ok(response);
             }
-            if self.inbox.fill(&mut self.socket).await? == Read::End {
+            if self.frame_reader.fill(&mut self.socket).await? == ReadOutcome::Eof {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
         }
@@ -208,9 +213,9 @@ mod tests {
 
     use super::*;
 
-    struct Nobody;
+    struct NoCredentials;
 
-    impl CredentialProvider for Nobody {
+    impl CredentialProvider for NoCredentials {
         fn scram(&self, _: &str, _: ScramMechanism) -> Option<ScramCredential> {
             None
         }
@@ -221,43 +226,43 @@ mod tests {
     }
 
     /// This broker, which logs in as itself.
-    fn nodes(password: &str) -> NodeSecurity {
-        let login = SaslClientSettings {
+    fn node_security(password: &str) -> NodeSecurity {
+        let sasl_client = SaslClientSettings {
             mechanism: SaslMechanism::Plain,
             credentials: SaslCredentials::Password {
                 user: "broker".into(),
                 password: Secret::new(password),
             },
         };
-        NodeSecurity::new(None, &[]).with_sasl_client(&login, &fetch())
+        NodeSecurity::new(None, &[]).with_sasl_client(&sasl_client, &fetch())
     }
 
-    async fn next<R: Request>(inbox: &mut Inbox, socket: &mut Socket) -> (RequestHeader, R) {
+    async fn next<R: Request>(frame_reader: &mut FrameReader, socket: &mut Socket) -> (RequestHeader, R) {
         loop {
-            if let Some(frame) = inbox.take_frame().unwrap() {
+            if let Some(frame) = frame_reader.take_frame().unwrap() {
                 let mut reader = Reader::new(frame);
                 let header = RequestHeader::decode(&mut reader).unwrap();
                 let request = R::decode(header.api_version, &mut reader).unwrap();
                 return (header, request);
             }
-            assert_eq!(inbox.fill(socket).await.unwrap(), Read::Some);
+            assert_eq!(frame_reader.fill(socket).await.unwrap(), ReadOutcome::Data);
         }
     }
 
-    async fn say<M: Message>(socket: &mut Socket, header: &RequestHeader, response: &M) {
-        let said = frame::response(
+    async fn send_response<M: Message>(socket: &mut Socket, header: &RequestHeader, response: &M) {
+        let request = frame::response(
             header.api_key,
             header.api_version,
             header.correlation_id,
             response,
         );
-        outbox::send(socket, &Response::plain(said.unwrap()), None, None)
+        outbox::send(socket, &Response::new(request.unwrap()), None, None)
             .await
             .unwrap();
     }
 
     /// Another broker, at which a login lasts for so long.
-    async fn another(stream: TcpStream, session_lifetime_ms: i64) {
+    async fn fake_broker(stream: TcpStream, session_lifetime_ms: i64) {
         let settings = SaslServerSettings {
             prefix: String::new(),
             mechanisms: vec![SaslMechanism::Plain],
@@ -267,13 +272,13 @@ mod tests {
             receive_bytes_max: 1000,
             failure_delay: Duration::ZERO,
         };
-        let server = SaslServer::open(&settings, Arc::new(Nobody), &fetch()).unwrap();
-        let (mut socket, mut inbox) = (Socket::Plain(stream), Inbox::new(1000));
-        let (header, asked) = next::<SaslHandshakeRequest>(&mut inbox, &mut socket).await;
-        let mut exchange = server.start(&asked.mechanism).unwrap();
-        say(&mut socket, &header, &SaslHandshakeResponse::default()).await;
-        let (header, said) = next::<SaslAuthenticateRequest>(&mut inbox, &mut socket).await;
-        let answer = match exchange.evaluate_response(&said.auth_bytes, WallMs(0)) {
+        let server = SaslServer::open(&settings, Arc::new(NoCredentials), &fetch()).unwrap();
+        let (mut socket, mut frame_reader) = (Socket::Plain(stream), FrameReader::new(1000));
+        let (header, request) = next::<SaslHandshakeRequest>(&mut frame_reader, &mut socket).await;
+        let mut exchange = server.start(&request.mechanism).unwrap();
+        send_response(&mut socket, &header, &SaslHandshakeResponse::default()).await;
+        let (header, message) = next::<SaslAuthenticateRequest>(&mut frame_reader, &mut socket).await;
+        let response = match exchange.evaluate_response(&message.auth_bytes, WallMs(0)) {
             SaslStep::Authenticated(last, _) => SaslAuthenticateResponse {
                 error_message: None,
                 auth_bytes: last.into(),
@@ -287,34 +292,34 @@ mod tests {
             },
             SaslStep::Challenge(_) => panic!("PLAIN has one token"),
         };
-        say(&mut socket, &header, &answer).await;
+        send_response(&mut socket, &header, &response).await;
     }
 
-    async fn open(password: &str, session_lifetime_ms: i64, clock: &SimClock) -> io::Result<Link> {
+    async fn open(password: &str, session_lifetime_ms: i64, clock: &SimClock) -> io::Result<BrokerClient> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = Address {
+        let address = BrokerAddress {
             broker: BrokerId(2),
             host: "127.0.0.1".to_owned(),
             port: listener.local_addr().unwrap().port(),
         };
-        let nodes = nodes(password);
-        let other = async { another(listener.accept().await.unwrap().0, session_lifetime_ms).await };
-        tokio::join!(Link::open(address, Some(&nodes), clock), other).0
+        let security = node_security(password);
+        let other = async { fake_broker(listener.accept().await.unwrap().0, session_lifetime_ms).await };
+        tokio::join!(BrokerClient::connect(address, Some(&security), clock), other).0
     }
 
     #[tokio::test]
     async fn a_link_is_replaced_before_the_login_over_it_ends() {
         let clock = SimClock::new(WallMs(0));
-        let link = open("right", 4000, &clock).await.unwrap();
-        let address = link.address.clone();
+        let client = open("right", 4000, &clock).await.unwrap();
+        let address = client.address.clone();
         clock.advance(Duration::from_millis(2999));
-        assert!(link.is_good_for(&address, clock.now()));
+        assert!(client.is_usable_for(&address, clock.now()));
         clock.advance(Duration::from_millis(1));
-        assert!(!link.is_good_for(&address, clock.now()));
+        assert!(!client.is_usable_for(&address, clock.now()));
 
         let endless = open("right", 0, &clock).await.unwrap();
         clock.advance(Duration::from_secs(1_000_000));
-        assert!(endless.is_good_for(&endless.address.clone(), clock.now()));
+        assert!(endless.is_usable_for(&endless.address.clone(), clock.now()));
     }
 
     #[tokio::test]

@@ -10,4 +10,4 @@ mod order;
 mod request;
 pub mod witness;
 
-pub use order::FetchOrder;
+pub use order::FetcherCommand;

@@ -9,7 +9,7 @@ use partition_log::TopicPartition;
 
 /// What a lane wants of the fetchers.
 #[derive(Clone, Debug)]
-pub enum FetchOrder {
+pub enum FetcherCommand {
     /// Follow this leader from now on; replaces what was followed before (F-27).
     Start {
         /// Which partition.
@@ -23,17 +23,17 @@ pub enum FetchOrder {
         /// The log here.
         log: LocalLog,
         /// Its watermark.
-        watermark: HighWatermark,
+        high_watermark: HighWatermark,
     },
     /// Follow nobody.
     Stop(PartitionId),
 }
 
-impl FetchOrder {
+impl FetcherCommand {
     /// Which partition it is about.
     pub fn partition(&self) -> PartitionId {
         match self {
-            FetchOrder::Start { partition, .. } | FetchOrder::Stop(partition) => *partition,
+            FetcherCommand::Start { partition, .. } | FetcherCommand::Stop(partition) => *partition,
         }
     }
 }

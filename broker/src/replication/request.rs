@@ -28,20 +28,20 @@ pub const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
 
 /// A fetch that says this.
-pub fn fetch(node: &Node, saying: &SessionDelta) -> FetchRequest {
+pub fn fetch(node: &Node, delta: &SessionDelta) -> FetchRequest {
     let settings = &node.settings.replica_fetch;
     let signed = |number: u32| i32::try_from(number).unwrap_or(i32::MAX);
     let mut topics: Vec<FetchTopic> = Vec::new();
-    let mut places: BTreeMap<TopicId, usize> = BTreeMap::new();
-    for (partition, fetch) in &saying.fetches {
-        let place = *places.entry(partition.topic).or_insert_with(|| {
+    let mut indexes: BTreeMap<TopicId, usize> = BTreeMap::new();
+    for (partition, fetch) in &delta.fetches {
+        let index = *indexes.entry(partition.topic).or_insert_with(|| {
             topics.push(FetchTopic {
                 topic_id: partition.topic.0,
                 ..Default::default()
             });
             topics.len() - 1
         });
-        topics[place].partitions.push(FetchPartition {
+        topics[index].partitions.push(FetchPartition {
             partition: partition.index.0,
             current_leader_epoch: fetch.leader_epoch.0,
             fetch_offset: fetch.offset.0,
@@ -58,17 +58,21 @@ pub fn fetch(node: &Node, saying: &SessionDelta) -> FetchRequest {
         },
         max_wait_ms: i32::try_from(settings.wait_max.as_millis()).unwrap_or(i32::MAX),
         min_bytes: signed(settings.bytes_min),
-        max_bytes: signed(settings.response_bytes_max.min(node.room.fetched_bytes_max)),
+        max_bytes: signed(
+            settings
+                .response_bytes_max
+                .min(node.memory_pool.fetched_bytes_max),
+        ),
         // A full request with epoch 0 begins a session (F-18).
-        session_id: saying.session.map_or(0, |(session, _)| session.0),
-        session_epoch: saying.session.map_or(0, |(_, epoch)| epoch.0),
+        session_id: delta.session.map_or(0, |(session, _)| session.0),
+        session_epoch: delta.session.map_or(0, |(_, epoch)| epoch.0),
         topics,
-        forgotten_topics_data: forgotten(&saying.forgotten),
+        forgotten_topics_data: forgotten_topics(&delta.forgotten),
         ..Default::default()
     }
 }
 
-fn forgotten(partitions: &[PartitionId]) -> Vec<ForgottenTopic> {
+fn forgotten_topics(partitions: &[PartitionId]) -> Vec<ForgottenTopic> {
     let mut topics: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
     for partition in partitions {
         topics.entry(partition.topic).or_default().push(partition.index.0);
@@ -82,13 +86,13 @@ fn forgotten(partitions: &[PartitionId]) -> Vec<ForgottenTopic> {
 }
 
 /// The session that an answer names.
-pub fn session_of(response: &FetchResponse) -> Option<SessionId> {
+pub fn session_id(response: &FetchResponse) -> Option<SessionId> {
     (response.session_id != 0).then_some(SessionId(response.session_id))
 }
 
 /// A question for one end of the leader's log.
 pub fn list_offsets(
-    me: BrokerId,
+    broker_id: BrokerId,
     name: &TopicPartition,
     leader_epoch: LeaderEpoch,
     timestamp: i64,
@@ -99,7 +103,7 @@ pub fn list_offsets(
         timestamp,
     };
     ListOffsetsRequest {
-        replica_id: me.0,
+        replica_id: broker_id.0,
         topics: vec![ListOffsetsTopic {
             name: name.topic.clone(),
             partitions: vec![partition],
@@ -109,7 +113,7 @@ pub fn list_offsets(
 }
 
 /// The one offset that such a question is answered with.
-pub fn offset_of(response: &ListOffsetsResponse) -> Result<Offset, PartitionError> {
+pub fn parse_offset(response: &ListOffsetsResponse) -> Result<Offset, PartitionError> {
     let partition = response.topics.first().and_then(|topic| topic.partitions.first());
     match partition {
         Some(partition) if partition.error_code == ErrorCode::NONE && 0 <= partition.offset => {

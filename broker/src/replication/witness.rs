@@ -15,67 +15,68 @@ use metadata::testimony::{FailureKind, WitnessReport};
 use wire::ApiVersion;
 use wire::messages::ApiVersionsRequest;
 
-use super::link::{Address, Link};
+use super::link::{BrokerAddress, BrokerClient};
 use crate::node::Node;
 use crate::pause;
 
 /// After so long another connection is tried: one that has lost packets is slow to find out that the way is open again.
-const PATIENCE: Duration = Duration::from_secs(3);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Watches until the node stops. `testify` gets what heartbeats are to say, and whether that is urgent.
-pub async fn run(node: Arc<Node>, testify: impl Fn(Vec<WitnessReport>, bool)) {
+pub async fn run(node: Arc<Node>, report: impl Fn(Vec<WitnessReport>, bool)) {
     let mut witness = Witness::new(node.id, node.settings.session_timeout, node.now());
-    let mut links: BTreeMap<Neighbour, Link> = BTreeMap::new();
-    let mut asked = FuturesUnordered::new();
+    let mut clients: BTreeMap<Neighbour, BrokerClient> = BTreeMap::new();
+    let mut probes = FuturesUnordered::new();
     let mut image = Arc::new(Image::default());
     loop {
         let due = witness.next_tick().map(|due| due.since(node.now()));
         let event = tokio::select! {
-            Some((neighbour, link, event)) = asked.next() => {
-                links.extend(Option::map(link, |link| (neighbour, link)));
+            Some((neighbour, client, event)) = probes.next() => {
+                clients.extend(Option::map(client, |client| (neighbour, client)));
                 event
             }
-            () = pause::over(due) => Event::Tick,
-            () = node.next_image(image.next_offset), if due.is_none() => Event::Tick,
+            () = pause::sleep_or_pending(due) => Event::Tick,
+            () = node.wait_for_next_image(image.next_offset), if due.is_none() => Event::Tick,
         };
         let newest = Arc::clone(&node.published.load().image);
         if !Arc::ptr_eq(&image, &newest) {
             image = newest;
             witness.update_neighbours(&image);
         }
-        links.retain(|neighbour, _| witness.is_neighbour(*neighbour));
+        clients.retain(|neighbour, _| witness.is_neighbour(*neighbour));
         for effect in witness.step(event, node.now()) {
             match effect {
                 Effect::Probe(neighbour) => {
-                    let address = Address::of(&image, neighbour.0, &node.settings.inter_broker_listener);
-                    asked.push(ask(&node, neighbour, address, links.remove(&neighbour)));
+                    let address =
+                        BrokerAddress::from_image(&image, neighbour.0, &node.settings.inter_broker_listener);
+                    probes.push(probe(&node, neighbour, address, clients.remove(&neighbour)));
                 }
                 Effect::Report {
-                    witness_reports: testimony,
+                    witness_reports,
                     is_urgent,
-                } => testify(testimony, is_urgent),
+                } => report(witness_reports, is_urgent),
             }
         }
     }
 }
 
-async fn ask(
+async fn probe(
     node: &Node,
     neighbour: Neighbour,
-    address: Option<Address>,
-    link: Option<Link>,
-) -> (Neighbour, Option<Link>, Event) {
+    address: Option<BrokerAddress>,
+    client: Option<BrokerClient>,
+) -> (Neighbour, Option<BrokerClient>, Event) {
     // Where all brokers advertise `localhost`, each would vouch for the others by answering itself.
-    let is_own = |to: &Address| {
+    let is_self = |to: &BrokerAddress| {
         node.endpoints
             .iter()
             .any(|own| (&own.host, own.port) == (&to.host, to.port))
     };
-    let answered = match address.filter(|address| !is_own(address)) {
-        Some(address) => exchange(node, address, link).await,
+    let response = match address.filter(|address| !is_self(address)) {
+        Some(address) => exchange(node, address, client).await,
         None => Err(ErrorKind::NotFound.into()),
     };
-    let event = match answered.as_ref().map_err(io::Error::kind) {
+    let event = match response.as_ref().map_err(io::Error::kind) {
         // Who refuses a login is there.
         Ok(_) | Err(ErrorKind::PermissionDenied) => Event::ProbeSucceeded(neighbour),
         Err(
@@ -86,20 +87,25 @@ async fn ask(
         ) => Event::ProbeFailed(neighbour, FailureKind::ClosedPort),
         Err(_) => Event::ProbeFailed(neighbour, FailureKind::Unresponsive),
     };
-    (neighbour, answered.ok(), event)
+    (neighbour, response.ok(), event)
 }
 
 /// That an old connection is closed says nothing; only a new one can be refused.
-async fn exchange(node: &Node, address: Address, link: Option<Link>) -> io::Result<Link> {
-    let call = async |mut link: Link| {
-        link.call(ApiVersion(0), &ApiVersionsRequest::default(), PATIENCE)
+async fn exchange(
+    node: &Node,
+    address: BrokerAddress,
+    client: Option<BrokerClient>,
+) -> io::Result<BrokerClient> {
+    let call = async |mut client: BrokerClient| {
+        client
+            .call(ApiVersion(0), &ApiVersionsRequest::default(), PROBE_TIMEOUT)
             .await?;
-        io::Result::Ok(link)
+        io::Result::Ok(client)
     };
-    if let Some(link) = link.filter(|link| link.is_good_for(&address, node.clock.now()))
-        && let Ok(link) = call(link).await
+    if let Some(client) = client.filter(|client| client.is_usable_for(&address, node.clock.now()))
+        && let Ok(client) = call(client).await
     {
-        return Ok(link);
+        return Ok(client);
     }
-    call(Link::open(address, node.nodes.as_ref(), &*node.clock).await?).await
+    call(BrokerClient::connect(address, node.node_security.as_ref(), &*node.clock).await?).await
 }

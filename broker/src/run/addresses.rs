@@ -10,7 +10,7 @@ use net::BoundSockets;
 use tracing::warn;
 
 /// A resolver that does not answer must not keep a broker from its work.
-const RESOLVED_WITHIN: Duration = Duration::from_secs(5);
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Binds the ports of clients.
 ///
@@ -52,19 +52,19 @@ pub fn bind_metrics(settings: &BrokerSettings) -> Result<Option<observe::Metrics
 
 /// What this machine is called where a listener names no host; nothing where each does. Asked for at once, for the answer may
 /// take its time.
-pub fn own_name(settings: &BrokerSettings) -> impl Future<Output = Option<String>> + use<> {
+pub fn local_hostname(settings: &BrokerSettings) -> impl Future<Output = Option<String>> + use<> {
     let is_unnamed = |listener: &BrokerListener| {
         let advertised = listener.advertised.as_ref();
         advertised.is_some_and(|advertised| advertised.host.is_none())
     };
-    let asked = settings
+    let lookup = settings
         .listeners
         .iter()
         .any(is_unnamed)
         .then(|| tokio::task::spawn_blocking(net::canonical_hostname));
-    let asked = asked.map(|name| tokio::time::timeout(RESOLVED_WITHIN, name));
+    let lookup = lookup.map(|name| tokio::time::timeout(RESOLVE_TIMEOUT, name));
     async move {
-        if let Ok(Ok(name)) = asked?.await {
+        if let Ok(Ok(name)) = lookup?.await {
             return Some(name);
         }
         let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
@@ -78,8 +78,12 @@ pub fn own_name(settings: &BrokerSettings) -> impl Future<Output = Option<String
 }
 
 /// What others are told to dial; ports that the system chose are known now.
-pub fn endpoints(settings: &BrokerSettings, bound: &[BoundSockets], own_name: Option<&str>) -> Vec<Endpoint> {
-    let told = settings
+pub fn advertised_endpoints(
+    settings: &BrokerSettings,
+    bound: &[BoundSockets],
+    hostname: Option<&str>,
+) -> Vec<Endpoint> {
+    let advertised_endpoints = settings
         .listeners
         .iter()
         .zip(bound)
@@ -87,7 +91,7 @@ pub fn endpoints(settings: &BrokerSettings, bound: &[BoundSockets], own_name: Op
             let advertised = listener.advertised.as_ref()?;
             Some(Endpoint {
                 listener: listener.bind.name.clone(),
-                host: advertised.host.as_deref().or(own_name)?.to_owned(),
+                host: advertised.host.as_deref().or(hostname)?.to_owned(),
                 port: advertised.port.filter(|port| *port != 0).unwrap_or(bound.port()),
                 security: match (&listener.tls, &listener.sasl) {
                     (None, None) => SecurityProtocol::Plaintext,
@@ -97,5 +101,5 @@ pub fn endpoints(settings: &BrokerSettings, bound: &[BoundSockets], own_name: Op
                 },
             })
         });
-    told.collect()
+    advertised_endpoints.collect()
 }

@@ -10,141 +10,146 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 use tracing::{error, warn};
 
-use crate::storage::dirs::{Dirs, Marks};
+use crate::storage::dirs::{CheckpointOffsets, LogDirs};
 use crate::storage::event::{Event, LaneHandle};
-use crate::storage::shared::Doomed;
+use crate::storage::shared::PendingDeletion;
 
 /// How often recovery points and log starts are written (L-23).
 const RECOVERY_INTERVAL: Duration = Duration::from_secs(60);
 /// How often at most, while logs are cleaned one after the other.
-const RECOVERY_PAUSE: Duration = Duration::from_secs(1);
+const RECOVERY_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// When old segments are looked for the first time (3.7).
-const FIRST_RETENTION: Duration = Duration::from_secs(30);
+const RETENTION_INITIAL_DELAY: Duration = Duration::from_secs(30);
 /// How often old segments are looked for while a disk is full.
-const RETENTION_ON_A_FULL_DISK: Duration = Duration::from_secs(5);
+const FULL_DISK_RETENTION_INTERVAL: Duration = Duration::from_secs(5);
 /// Pause before files are removed for which that failed for a shortage.
-const REMOVED_AGAIN_AFTER: Duration = Duration::from_secs(10);
+const REMOVE_RETRY_BACKOFF: Duration = Duration::from_secs(10);
 /// How soon it is noticed that a disk is full.
-const NOTICED_WITHIN: Duration = Duration::from_secs(1);
+const FULL_DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Writes watermarks down until the node stops.
-pub async fn high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<Dirs>, interval: Duration) {
+pub async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
     loop {
         tokio::time::sleep(interval).await;
-        let marks = marks(&lanes).await;
-        written("watermarks", &dirs, move |dirs| {
-            dirs.write_high_watermarks(&marks)
+        let offsets = collect_offsets(&lanes).await;
+        write_checkpoint("watermarks", &dirs, move |dirs| {
+            dirs.write_high_watermarks(&offsets)
         })
         .await;
     }
 }
 
 /// Writes recovery points, log starts and the cleaner's offsets down until the node stops: regularly, and soon after they are due.
-pub async fn recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<Dirs>) {
+pub async fn checkpoint_recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>) {
     loop {
-        tokio::time::sleep(RECOVERY_PAUSE).await;
+        tokio::time::sleep(RECOVERY_INTERVAL_MIN).await;
         let _ = tokio::time::timeout(
-            RECOVERY_INTERVAL - RECOVERY_PAUSE,
-            dirs.until_checkpoints_are_due(),
+            RECOVERY_INTERVAL - RECOVERY_INTERVAL_MIN,
+            dirs.checkpoint_requested(),
         )
         .await;
-        let marks = marks(&lanes).await;
-        written("recovery points", &dirs, move |dirs| dirs.write_recovery(&marks)).await;
+        let offsets = collect_offsets(&lanes).await;
+        write_checkpoint("recovery points", &dirs, move |dirs| {
+            dirs.write_recovery_checkpoints(&offsets)
+        })
+        .await;
     }
 }
 
-async fn marks(lanes: &[LaneHandle]) -> Vec<Marks> {
+async fn collect_offsets(lanes: &[LaneHandle]) -> Vec<CheckpointOffsets> {
     let mut all = Vec::new();
     for lane in lanes {
-        let (reply, marks) = oneshot::channel();
-        lane.send(Event::Marks(reply));
+        let (reply, offsets) = oneshot::channel();
+        lane.send(Event::CollectCheckpoints(reply));
         // A lane that has ended has written its marks itself.
-        all.extend(marks.await.unwrap_or_default());
+        all.extend(offsets.await.unwrap_or_default());
     }
     all
 }
 
-async fn written(
-    what: &'static str,
-    dirs: &Arc<Dirs>,
-    write: impl FnOnce(&Dirs) -> Result<(), partition_log::LogFault> + Send + 'static,
+async fn write_checkpoint(
+    operation: &'static str,
+    dirs: &Arc<LogDirs>,
+    write: impl FnOnce(&LogDirs) -> Result<(), partition_log::LogFault> + Send + 'static,
 ) {
     let dirs = Arc::clone(dirs);
     match tokio::task::spawn_blocking(move || write(&dirs)).await {
         // A fault is told where it comes up.
         Ok(_) => {}
-        Err(error) => error!(what, %error, "a checkpoint was not written"),
+        Err(error) => error!(what = operation, %error, "a checkpoint was not written"),
     }
 }
 
 /// Lets the lanes delete what retention allows, until the node stops. At once when a disk is full: it may be what makes room.
-pub async fn retention(lanes: Vec<LaneHandle>, dirs: Arc<Dirs>, interval: Duration) {
-    let mut looked = dirs.now();
-    let mut pause = FIRST_RETENTION.min(interval);
+pub async fn run_retention(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
+    let mut last_check = dirs.now();
+    let mut pause = RETENTION_INITIAL_DELAY.min(interval);
     let mut was_full = false;
     loop {
         let is_full = dirs.is_any_full();
-        let waited = dirs.now().since(looked);
+        let waited = dirs.now().since(last_check);
         let is_due = match (was_full, is_full) {
             (false, true) => true,
-            (true, true) => RETENTION_ON_A_FULL_DISK.min(pause) <= waited,
+            (true, true) => FULL_DISK_RETENTION_INTERVAL.min(pause) <= waited,
             (_, false) => pause <= waited,
         };
         was_full = is_full;
         if is_due {
-            (looked, pause) = (dirs.now(), interval);
+            (last_check, pause) = (dirs.now(), interval);
             for lane in &lanes {
-                lane.send(Event::Retain);
+                lane.send(Event::ApplyRetention);
             }
         }
-        tokio::time::sleep(NOTICED_WITHIN.min(pause)).await;
+        tokio::time::sleep(FULL_DISK_POLL_INTERVAL.min(pause)).await;
     }
 }
 
 /// Removes files when their time has come, and all at once when a disk is full.
-pub async fn removals(dirs: Arc<Dirs>, mut doomed: UnboundedReceiver<(Duration, Doomed)>) {
-    let mut kept: Vec<(Moment, Doomed)> = Vec::new();
+pub async fn run_deletions(dirs: Arc<LogDirs>, mut deletion: UnboundedReceiver<(Duration, PendingDeletion)>) {
+    let mut pending: Vec<(Moment, PendingDeletion)> = Vec::new();
     loop {
-        let one_more = tokio::select! {
-            one_more = doomed.recv() => Some(one_more),
-            () = tokio::time::sleep(NOTICED_WITHIN), if !kept.is_empty() => None,
+        let received = tokio::select! {
+            received = deletion.recv() => Some(received),
+            () = tokio::time::sleep(FULL_DISK_POLL_INTERVAL), if !pending.is_empty() => None,
         };
-        match one_more {
-            Some(Some((delay, doomed))) => kept.push((dirs.now().after(delay), doomed)),
+        match received {
+            Some(Some((delay, deletion))) => pending.push((dirs.now().after(delay), deletion)),
             Some(None) => return,
             None => {}
         }
         let (now, is_full) = (dirs.now(), dirs.is_any_full());
-        let (due, rest): (Vec<_>, _) = kept.into_iter().partition(|(at, _)| is_full || *at <= now);
-        kept = rest;
+        let (due, rest): (Vec<_>, _) = pending.into_iter().partition(|(at, _)| is_full || *at <= now);
+        pending = rest;
         if due.is_empty() {
             continue;
         }
         let dirs = Arc::clone(&dirs);
-        let left = tokio::task::spawn_blocking(move || {
-            let due = due.into_iter().map(|(_, doomed)| doomed);
-            due.filter_map(|doomed| remove(&dirs, doomed)).collect::<Vec<_>>()
+        let remaining = tokio::task::spawn_blocking(move || {
+            let due = due.into_iter().map(|(_, deletion)| deletion);
+            due.filter_map(|deletion| remove(&dirs, deletion))
+                .collect::<Vec<_>>()
         });
-        let again_at = now.after(REMOVED_AGAIN_AFTER);
-        kept.extend(
-            left.await
+        let retry_at = now.after(REMOVE_RETRY_BACKOFF);
+        pending.extend(
+            remaining
+                .await
                 .unwrap_or_default()
                 .into_iter()
-                .map(|doomed| (again_at, doomed)),
+                .map(|deletion| (retry_at, deletion)),
         );
     }
 }
 
 /// Removes it; what is to be tried again comes back.
-fn remove(dirs: &Dirs, doomed: Doomed) -> Option<Doomed> {
-    match &doomed {
-        Doomed::Partition(dir, path) => match dirs.remove(*dir, path) {
+fn remove(dirs: &LogDirs, deletion: PendingDeletion) -> Option<PendingDeletion> {
+    match &deletion {
+        PendingDeletion::Partition(dir, path) => match dirs.remove(*dir, path) {
             Ok(()) => {}
             // For want of a descriptor, most likely.
-            Err(fault) if fault.is_retriable() => return Some(doomed),
+            Err(fault) if fault.is_retriable() => return Some(deletion),
             Err(fault) => warn!(%fault, "files of a deleted log stay behind"),
         },
-        Doomed::Files(paths) => {
+        PendingDeletion::Files(paths) => {
             for path in paths {
                 match dirs.host().disk.remove_file(path) {
                     // Its partition was deleted meanwhile.
@@ -174,7 +179,7 @@ mod tests {
 
     const AN_HOUR: Duration = Duration::from_secs(3_600);
 
-    fn dirs_on(disk: &SimDisk) -> Arc<Dirs> {
+    fn dirs_on(disk: &SimDisk) -> Arc<LogDirs> {
         let host = LogHost {
             disk: Arc::new(disk.clone()),
             entropy: Arc::new(host::SeededEntropy::new(1)),
@@ -185,12 +190,12 @@ mod tests {
         };
         let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
         let locked = crate::storage::dirs::lock(host, &[PathBuf::from("/logs")]).unwrap();
-        Arc::new(Dirs::open(locked, clock, &owner).unwrap())
+        Arc::new(LogDirs::open(locked, clock, &owner).unwrap())
     }
 
-    fn refuse_a_write(dirs: &Dirs) {
+    fn report_disk_full(dirs: &LogDirs) {
         let path = PathBuf::from("/logs/orders-0");
-        dirs.report(
+        dirs.report_fault(
             DirIndex(0),
             "an append failed",
             &"orders-0",
@@ -205,17 +210,17 @@ mod tests {
             let (disk, gone) = (SimDisk::new(), Path::new("/logs/0.log.deleted"));
             let dirs = dirs_on(&disk);
             disk.open(gone, OpenMode::CreateNew).unwrap();
-            let (doomed, removed) = unbounded_channel();
+            let (deletion, removed) = unbounded_channel();
             let missing = PathBuf::from("/logs/0.index.deleted");
-            doomed
-                .send((AN_HOUR, Doomed::Files(vec![missing, gone.to_owned()])))
+            deletion
+                .send((AN_HOUR, PendingDeletion::Files(vec![missing, gone.to_owned()])))
                 .unwrap();
-            drop(doomed);
+            drop(deletion);
             if is_full {
-                refuse_a_write(&dirs);
+                report_disk_full(&dirs);
             }
 
-            removals(dirs, removed).await;
+            run_deletions(dirs, removed).await;
 
             assert_eq!(disk.exists(gone).unwrap(), !is_full);
         }
@@ -224,13 +229,13 @@ mod tests {
     #[tokio::test]
     async fn old_segments_are_looked_for_at_once_when_a_disk_is_full() {
         let dirs = dirs_on(&SimDisk::new());
-        refuse_a_write(&dirs);
-        let (lane, events) = LaneHandle::to_a_queue();
-        let looking = tokio::spawn(retention(vec![lane], dirs, AN_HOUR));
+        report_disk_full(&dirs);
+        let (lane, events) = LaneHandle::channel();
+        let looking = tokio::spawn(run_retention(vec![lane], dirs, AN_HOUR));
 
-        let asked = tokio::task::spawn_blocking(move || events.recv()).await.unwrap();
+        let requested = tokio::task::spawn_blocking(move || events.recv()).await.unwrap();
 
-        assert!(matches!(asked, Ok(Event::Retain)));
+        assert!(matches!(requested, Ok(Event::ApplyRetention)));
         looking.abort();
     }
 }

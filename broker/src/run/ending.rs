@@ -4,7 +4,7 @@ use broker_core::lifecycle::StopCause;
 use host::ExitReason;
 
 /// How a run ends that stopped for this reason.
-pub fn of(cause: &StopCause) -> ExitReason {
+pub fn exit_reason(cause: &StopCause) -> ExitReason {
     match cause {
         StopCause::Released
         | StopCause::NothingToHandOver
@@ -15,8 +15,8 @@ pub fn of(cause: &StopCause) -> ExitReason {
         StopCause::RegistrationTimedOut => {
             ExitReason::Failed("no controller took this broker's registration in time".into())
         }
-        StopCause::RegistrationRefused(why) => {
-            ExitReason::StartupFailed(vec![format!("the registration is refused: {why}")])
+        StopCause::RegistrationRefused(reason) => {
+            ExitReason::StartupFailed(vec![format!("the registration is refused: {reason}")])
         }
         StopCause::DirectoryFailureNotReported(directory) => ExitReason::Failed(format!(
             "the failure of log directory {directory} could not be reported"

@@ -8,27 +8,27 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedSender;
 
-use crate::controllers::told::Told;
-use crate::storage::dirs::Dirs;
+use crate::controllers::told::LifecycleInput;
+use crate::storage::dirs::LogDirs;
 
 /// How often a full disk is asked whether it has room again.
-const ASKED_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Watches until nobody listens.
-pub async fn watch(dirs: Arc<Dirs>, told: UnboundedSender<Told>) {
+pub async fn watch(dirs: Arc<LogDirs>, lifecycle_tx: UnboundedSender<LifecycleInput>) {
     let mut known = BTreeSet::new();
     loop {
         match known.is_empty() {
-            true => dirs.another_refused().await,
-            false => tokio::time::sleep(ASKED_EVERY).await,
+            true => dirs.wait_for_disk_full().await,
+            false => tokio::time::sleep(POLL_INTERVAL).await,
         }
-        let asked = Arc::clone(&dirs);
-        let Ok(full) = tokio::task::spawn_blocking(move || asked.full()).await else {
+        let dirs_ref = Arc::clone(&dirs);
+        let Ok(full) = tokio::task::spawn_blocking(move || dirs_ref.full_dirs()).await else {
             return;
         };
         if full != known {
             known.clone_from(&full);
-            if told.send(Told::DirectoriesFull(full)).is_err() {
+            if lifecycle_tx.send(LifecycleInput::DirectoriesFull(full)).is_err() {
                 return;
             }
         }
@@ -61,23 +61,23 @@ mod tests {
         let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
         let paths = [PathBuf::from("/a"), PathBuf::from("/b")];
         let locked = crate::storage::dirs::lock(host, &paths).unwrap();
-        let dirs = Arc::new(Dirs::open(locked, Arc::clone(&clock) as _, &owner).unwrap());
-        let (tell, mut told) = unbounded_channel();
+        let dirs = Arc::new(LogDirs::open(locked, Arc::clone(&clock) as _, &owner).unwrap());
+        let (tell, mut lifecycle_tx) = unbounded_channel();
         let watching = tokio::spawn(watch(Arc::clone(&dirs), tell));
-        let mut next = async || match told.recv().await.unwrap() {
-            Told::DirectoriesFull(full) => full,
+        let mut next = async || match lifecycle_tx.recv().await.unwrap() {
+            LifecycleInput::DirectoriesFull(full) => full,
             other => panic!("{other:?}"),
         };
 
         disk.set_capacity(Some(100));
         let path = PathBuf::from("/b/orders-0");
         let fault = LogFault::DiskFull { path };
-        dirs.report(DirIndex(1), "an append failed", &"orders-0", &fault);
+        dirs.report_fault(DirIndex(1), "an append failed", &"orders-0", &fault);
         assert_eq!(next().await, BTreeSet::from([dirs.id(DirIndex(1))]));
 
         // However long nothing is refused.
         clock.advance(Duration::from_secs(3_600));
-        assert_eq!(dirs.full().len(), 1);
+        assert_eq!(dirs.full_dirs().len(), 1);
 
         disk.set_capacity(None);
         assert_eq!(next().await, BTreeSet::new());

@@ -23,15 +23,15 @@ use observe::{HealthSource, Signals};
 use partition_log::{DirOwner, LogHost};
 use tracing::{info, warn};
 
-use self::addresses::{bind, bind_metrics, endpoints, own_name};
-use self::protection::{Protection, expect_named_brokers};
-use self::running::Running;
+use self::addresses::{advertised_endpoints, bind, bind_metrics, local_hostname};
+use self::protection::{Security, warn_if_brokers_anonymous};
+use self::running::RunningBroker;
 use crate::clients::credentials;
-use crate::controllers::{Controllers, cluster};
+use crate::controllers::{ControllerClient, cluster};
 use crate::coordinator::Coordinators;
-use crate::metrics::{Watch, gauges};
-use crate::node::{Node, Parts};
-use crate::storage::dirs::{self, Dirs, DirsError};
+use crate::metrics::{BrokerMonitor, register_gauges};
+use crate::node::{Node, NodeParts};
+use crate::storage::dirs::{self, LogDirs, LogDirsError};
 
 /// Runs a broker until it is asked to stop.
 pub fn run(config: NodeConfig) -> ExitReason {
@@ -45,7 +45,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
     for warning in config.warnings() {
         warn!("{warning}");
     }
-    expect_named_brokers(&settings);
+    warn_if_brokers_anonymous(&settings);
     if let ReplicaSelector::Unknown(class) = &settings.replica_selector {
         let known = ReplicaSelector::RACK_AWARE;
         warn!(
@@ -53,11 +53,11 @@ pub fn run(config: NodeConfig) -> ExitReason {
             known, "replica.selector.class is not known here: consumers read at leaders"
         );
     }
-    if let Err(why) = select_mutant() {
-        return ExitReason::StartupFailed(vec![why]);
+    if let Err(reason) = select_mutant() {
+        return ExitReason::StartupFailed(vec![reason]);
     }
-    let protection = match Protection::open(&settings, &net::fetcher()) {
-        Ok(protection) => protection,
+    let security = match Security::open(&settings, &net::fetcher()) {
+        Ok(security) => security,
         Err(lines) => return ExitReason::StartupFailed(lines),
     };
     let bound = match bind(&settings).and_then(|bound| Ok((bound, bind_metrics(&settings)?))) {
@@ -71,10 +71,10 @@ pub fn run(config: NodeConfig) -> ExitReason {
         .build();
     match runtime {
         Ok(runtime) => {
-            let ending = runtime.block_on(live(Arc::new(config), settings, protection, bound));
+            let exit_reason = runtime.block_on(run_broker(Arc::new(config), settings, security, bound));
             // Names that are being resolved for connections nobody needs any more must not hold the process up.
             runtime.shutdown_background();
-            ending
+            exit_reason
         }
         Err(error) => ExitReason::Failed(format!("no threads: {error}")),
     }
@@ -108,10 +108,10 @@ fn select(name: &str) -> Result<(), String> {
     Err(format!("MILLRACE_MUTANT={name}: this build has no mutants"))
 }
 
-async fn live(
+async fn run_broker(
     config: Arc<NodeConfig>,
     settings: BrokerSettings,
-    protection: Protection,
+    security: Security,
     (bound, endpoint): (Vec<BoundSockets>, Option<observe::MetricsEndpoint>),
 ) -> ExitReason {
     let mut signals = match Signals::install() {
@@ -120,21 +120,21 @@ async fn live(
     };
     let (clock, entropy): (Arc<dyn Clock>, Arc<dyn Entropy>) =
         (Arc::new(OsClock::new()), Arc::new(OsEntropy));
-    let watch = Arc::new(Watch::new(Arc::clone(&clock)));
-    let (held, locked) = match claim(&settings, &entropy) {
+    let monitor = Arc::new(BrokerMonitor::new(Arc::clone(&clock)));
+    let (stored_id, locked) = match lock_log_dirs(&settings, &entropy) {
         Ok(found) => found,
-        Err(error) => return unusable(&error),
+        Err(error) => return log_dirs_error(&error),
     };
-    be_watched(endpoint, &watch);
-    protection.keep_fresh(&watch.metrics.metrics);
-    let own_name = own_name(&settings);
-    let nodes = protection.controllers.clone();
-    let controllers = Arc::new(Controllers::new(&settings.controllers, nodes));
-    let cluster_id = match held {
+    serve_metrics(endpoint, &monitor);
+    security.start_reloading(&monitor.metrics.metrics);
+    let hostname = local_hostname(&settings);
+    let node_security = security.controllers.clone();
+    let controllers = Arc::new(ControllerClient::new(&settings.controllers, node_security));
+    let cluster_id = match stored_id {
         Some(id) => id,
         // An empty disk takes the controllers' word.
         None => tokio::select! {
-            id = cluster::ask(&controllers, &*clock) => id,
+            id = cluster::fetch_cluster_id(&controllers, &*clock) => id,
             () = signals.wait_for_stop() => return ExitReason::Stopped,
         },
     };
@@ -142,17 +142,17 @@ async fn live(
         cluster_id: cluster_id.clone(),
         node_id: settings.node_id.0,
     };
-    let dirs = match Dirs::open(locked, Arc::clone(&clock), &owner) {
+    let dirs = match LogDirs::open(locked, Arc::clone(&clock), &owner) {
         Ok(dirs) => Arc::new(dirs),
-        Err(error) => return unusable(&error),
+        Err(error) => return log_dirs_error(&error),
     };
-    watch.health.recovers(Arc::clone(dirs.recovery()));
-    let endpoints = endpoints(&settings, &bound, own_name.await.as_deref());
-    let coordinators = match Coordinators::start(&config, &watch.metrics) {
+    monitor.health.set_recovery(Arc::clone(dirs.recovery()));
+    let endpoints = advertised_endpoints(&settings, &bound, hostname.await.as_deref());
+    let coordinators = match Coordinators::start(&config, &monitor.metrics) {
         Ok(coordinators) => coordinators,
         Err(error) => return ExitReason::Failed(format!("no threads: {error}")),
     };
-    let node = Node::new(Parts {
+    let node = Node::new(NodeParts {
         coordinators,
         config,
         settings,
@@ -162,50 +162,54 @@ async fn live(
         controllers,
         dirs,
         cluster_id,
-        nodes: protection.brokers.clone(),
-        metrics: Arc::clone(&watch.metrics),
-        health: Arc::clone(&watch.health),
+        node_security: security.brokers.clone(),
+        metrics: Arc::clone(&monitor.metrics),
+        health: Arc::clone(&monitor.health),
     });
-    gauges(&watch.metrics.metrics, &node);
-    match begin(node, protection) {
-        Ok(running) => running.until_stopped(bound, signals).await,
-        Err(ending) => ending,
+    register_gauges(&monitor.metrics.metrics, &node);
+    match start_node(node, security) {
+        Ok(running) => running.run_until_stopped(bound, signals).await,
+        Err(exit_reason) => exit_reason,
     }
 }
 
 /// The cluster's id where it is known, and the directories. Before anything is waited for: a node is known by its locks.
-fn claim(
+fn lock_log_dirs(
     settings: &BrokerSettings,
     entropy: &Arc<dyn Entropy>,
-) -> Result<(Option<String>, dirs::Locked), DirsError> {
+) -> Result<(Option<String>, dirs::LockedDirs), LogDirsError> {
     let host = LogHost {
         disk: Arc::new(OsDisk),
         entropy: Arc::clone(entropy),
     };
-    let (paths, given) = (&settings.log_dirs, &settings.cluster_id);
-    let held = dirs::cluster_of(&host, paths, settings.node_id.0, given.as_deref())?;
-    Ok((held.or_else(|| given.clone()), dirs::lock(host, paths)?))
+    let (paths, configured) = (&settings.log_dirs, &settings.cluster_id);
+    let stored_id = dirs::read_cluster_id(&host, paths, settings.node_id.0, configured.as_deref())?;
+    Ok((stored_id.or_else(|| configured.clone()), dirs::lock(host, paths)?))
 }
 
-fn begin(node: Arc<Node>, protection: Protection) -> Result<Running, ExitReason> {
-    let desks = credentials::desks(&node, &net::fetcher());
-    let desks = desks.map_err(|error| ExitReason::StartupFailed(vec![error.to_string()]))?;
-    let running = Running::start(node, protection, desks);
+fn start_node(node: Arc<Node>, security: Security) -> Result<RunningBroker, ExitReason> {
+    let authenticators = credentials::build_authenticators(&node, &net::fetcher());
+    let authenticators =
+        authenticators.map_err(|error| ExitReason::StartupFailed(vec![error.to_string()]))?;
+    let running = RunningBroker::start(node, security, authenticators);
     running.map_err(|error| ExitReason::Failed(format!("no threads: {error}")))
 }
 
 /// Early: a probe must not take a broker that opens its logs for a dead one.
-fn be_watched(endpoint: Option<observe::MetricsEndpoint>, watch: &Arc<Watch>) {
+fn serve_metrics(endpoint: Option<observe::MetricsEndpoint>, monitor: &Arc<BrokerMonitor>) {
     if let Some(endpoint) = endpoint {
-        watch.metrics.metrics.register_readiness(Arc::downgrade(watch));
+        monitor
+            .metrics
+            .metrics
+            .register_readiness(Arc::downgrade(monitor));
         info!(address = ?endpoint.addresses(), "metrics and probes are served");
-        let watched: Arc<dyn HealthSource> = Arc::clone(watch) as Arc<dyn HealthSource>;
+        let watched: Arc<dyn HealthSource> = Arc::clone(monitor) as Arc<dyn HealthSource>;
         tokio::spawn(endpoint.serve(watched));
     }
 }
 
 /// The log directories cannot be used.
-fn unusable(error: &DirsError) -> ExitReason {
-    let told = format!("log.dirs: {error}");
-    ExitReason::StartupFailed(told.lines().map(str::to_owned).collect())
+fn log_dirs_error(error: &LogDirsError) -> ExitReason {
+    let message = format!("log.dirs: {error}");
+    ExitReason::StartupFailed(message.lines().map(str::to_owned).collect())
 }

@@ -16,65 +16,66 @@ use tokio::task::JoinHandle;
 use tracing::{error, info, warn};
 
 use super::ending;
-use super::protection::Protection;
+use super::protection::Security;
 use super::start;
 use crate::clients::accept;
-use crate::clients::desk::Desk;
-use crate::clients::entrance::Entrance;
-use crate::controllers::session::Life;
-use crate::controllers::told::Told;
-use crate::metrics::State;
+use crate::clients::desk::SaslAuthenticator;
+use crate::clients::entrance::ClientListener;
+use crate::controllers::session::LifecycleStatus;
+use crate::controllers::told::LifecycleInput;
+use crate::metrics::HealthStatus;
 use crate::node::Node;
-use crate::node::stop::Reason;
-use crate::storage::dirs::Loading;
+use crate::node::stop::StopReason;
+use crate::storage::dirs::LogLoading;
 use crate::storage::event::{Event, LaneHandle};
 use crate::{coordinator, essential, replication};
 
 /// How long the last answers may take to leave: what waits for others was answered when leaderships moved.
-const LAST_ANSWERS_MAX: Duration = Duration::from_millis(500);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The controller's word that this broker may serve comes a little before the metadata that say so.
-const OWN_IMAGE_MAX: Duration = Duration::from_secs(1);
+const UNFENCED_IMAGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A node whose parts are at work.
-pub struct Running {
+#[doc(alias = "BrokerServer")]
+pub struct RunningBroker {
     node: Arc<Node>,
-    protection: Protection,
+    security: Security,
     /// Where clients log in, of each listener.
-    desks: Vec<Option<Arc<Desk>>>,
+    authenticators: Vec<Option<Arc<SaslAuthenticator>>>,
     /// This process.
     incarnation: IncarnationId,
     lanes: Vec<LaneHandle>,
-    life: watch::Receiver<Life>,
-    told: UnboundedSender<Told>,
+    status: watch::Receiver<LifecycleStatus>,
+    lifecycle_tx: UnboundedSender<LifecycleInput>,
     stopping: watch::Sender<bool>,
     /// When the process was asked to stop.
-    asked_at: Option<Moment>,
+    shutdown_requested_at: Option<Moment>,
     /// What writes checkpoints from time to time.
     housekeeping: Vec<JoinHandle<()>>,
 }
 
-impl Running {
+impl RunningBroker {
     /// Starts everything that works by itself.
     ///
     /// # Errors
     /// When the system gives no thread.
     pub fn start(
         node: Arc<Node>,
-        protection: Protection,
-        desks: Vec<Option<Arc<Desk>>>,
-    ) -> std::io::Result<Running> {
+        security: Security,
+        authenticators: Vec<Option<Arc<SaslAuthenticator>>>,
+    ) -> std::io::Result<RunningBroker> {
         let (proposals, submitted) = unbounded_channel();
-        let (fetching, orders) = unbounded_channel();
-        let (doomed, removals) = unbounded_channel();
-        let lanes = start::lanes(&node, proposals, fetching, doomed)?;
-        let (told, from_node) = unbounded_channel();
-        let (life, lives) = watch::channel(Life::Starting);
-        let incarnation = start::session(&node, from_node, life);
-        start::following(&node, &lanes, incarnation, &told);
-        start::witnessing(&node, &told);
+        let (fetcher_commands, commands) = unbounded_channel();
+        let (deletions_tx, removals) = unbounded_channel();
+        let lanes = start::lanes(&node, proposals, fetcher_commands, deletions_tx)?;
+        let (lifecycle_tx, lifecycle_rx) = unbounded_channel();
+        let (status, status_rx) = watch::channel(LifecycleStatus::Starting);
+        let incarnation = start::session(&node, lifecycle_rx, status);
+        start::metadata_loader(&node, &lanes, incarnation, &lifecycle_tx);
+        start::witness_task(&node, &lifecycle_tx);
         let housekeeping = start::housekeeping(&node, &lanes, removals);
-        start::watching_directories(&node, &lanes, &told);
+        start::log_dir_watcher(&node, &lanes, &lifecycle_tx);
         essential::spawn(
             "in-sync proposals",
             replication::isr::run(Arc::clone(&node), submitted),
@@ -83,29 +84,32 @@ impl Running {
             "leadership of coordinators",
             coordinator::watch::run(Arc::clone(&node)),
         );
-        essential::spawn("fetchers", replication::fetchers::run(Arc::clone(&node), orders));
-        Ok(Running {
+        essential::spawn(
+            "fetchers",
+            replication::fetchers::run(Arc::clone(&node), commands),
+        );
+        Ok(RunningBroker {
             node,
-            protection,
-            desks,
+            security,
+            authenticators,
             incarnation,
             lanes,
-            life: lives,
-            told,
+            status: status_rx,
+            lifecycle_tx,
             stopping: watch::Sender::new(false),
-            asked_at: None,
+            shutdown_requested_at: None,
             housekeeping,
         })
     }
 
     /// Serves clients once the controller says so, until the process is asked to stop or cannot go on.
-    pub async fn until_stopped(mut self, bound: Vec<BoundSockets>, mut signals: Signals) -> ExitReason {
+    pub async fn run_until_stopped(mut self, bound: Vec<BoundSockets>, mut signals: Signals) -> ExitReason {
         let mut bound = Some(bound);
         loop {
-            let life = self.life.borrow_and_update().clone();
-            match life {
-                Life::Starting => {}
-                Life::Serving => {
+            let status = self.status.borrow_and_update().clone();
+            match status {
+                LifecycleStatus::Starting => {}
+                LifecycleStatus::Serving => {
                     if let Some(bound) = bound.take()
                         && let Err(error) = self.serve(bound).await
                     {
@@ -113,22 +117,22 @@ impl Running {
                         return ExitReason::StartupFailed(vec![format!("listeners: {error}")]);
                     }
                 }
-                Life::Ended(cause) => return self.close(&cause).await,
+                LifecycleStatus::Stopped(cause) => return self.close(&cause).await,
             }
             tokio::select! {
-                changed = self.life.changed() => {
+                changed = self.status.changed() => {
                     if changed.is_err() {
                         return self.close(&StopCause::Orphaned).await;
                     }
                 }
                 () = signals.wait_for_stop() => {
-                    match self.asked_at {
+                    match self.shutdown_requested_at {
                         None => info!("asked to stop"),
                         Some(_) => info!("asked to stop again"),
                     }
-                    self.asked_at.get_or_insert_with(|| self.node.clock.now());
+                    self.shutdown_requested_at.get_or_insert_with(|| self.node.clock.now());
                     // The session lives as long as this. It decides what the second time means.
-                    let _ = self.told.send(Told::ShutdownAsked);
+                    let _ = self.lifecycle_tx.send(LifecycleInput::ShutdownRequested);
                 }
                 reason = self.node.stop.requested() => return self.fail(&reason).await,
             }
@@ -137,14 +141,14 @@ impl Running {
 
     async fn serve(&self, bound: Vec<BoundSockets>) -> std::io::Result<()> {
         // Who connects at once is told of this broker.
-        let _ = tokio::time::timeout(OWN_IMAGE_MAX, self.finds_itself()).await;
+        let _ = tokio::time::timeout(UNFENCED_IMAGE_TIMEOUT, self.wait_until_unfenced()).await;
         let mut addresses = Vec::new();
         let listeners = self.node.settings.listeners.iter();
-        let protected = self.protection.listeners.iter().zip(&self.desks);
-        for ((listener, (tls, desk)), bound) in listeners.zip(protected).zip(bound) {
+        let listener_security = self.security.listeners.iter().zip(&self.authenticators);
+        for ((listener, (tls, authenticator)), bound) in listeners.zip(listener_security).zip(bound) {
             let name = listener.bind.name.as_str();
             let metrics = Arc::clone(&self.node.metrics);
-            let entrance = Entrance::new(name, tls.clone(), desk.clone(), metrics);
+            let client_listener = ClientListener::new(name, tls.clone(), authenticator.clone(), metrics);
             let listener = bound.listen()?;
             addresses.extend(
                 listener
@@ -154,13 +158,13 @@ impl Running {
             );
             let node = Arc::clone(&self.node);
             tokio::spawn(accept::accept(
-                entrance,
+                client_listener,
                 listener,
                 node,
                 self.stopping.subscribe(),
             ));
         }
-        self.node.health.listening();
+        self.node.health.set_listening();
         let epoch = self.node.epoch().map_or(-1, |epoch| epoch.0);
         info!(broker = %self.node.id, epoch, partitions = self.node.partitions.len(), listeners = addresses.join(","),
             "ready");
@@ -168,28 +172,32 @@ impl Running {
     }
 
     /// Comes back when the published metadata has this broker among those that serve.
-    async fn finds_itself(&self) {
+    async fn wait_until_unfenced(&self) {
         loop {
             let image = Arc::clone(&self.node.published.load().image);
-            if image.brokers.get(&self.node.id).is_some_and(|me| !me.fenced) {
+            if image
+                .brokers
+                .get(&self.node.id)
+                .is_some_and(|broker_id| !broker_id.fenced)
+            {
                 return;
             }
-            self.node.next_image(image.next_offset).await;
+            self.node.wait_for_next_image(image.next_offset).await;
         }
     }
 
     /// Closes the logs, writes the checkpoints, then the mark (L-24).
     async fn close(self, cause: &StopCause) -> ExitReason {
-        let begun = self.node.clock.now();
-        self.say_if_not_let_go(cause);
+        let started = self.node.clock.now();
+        self.warn_if_not_approved(cause);
         self.stopping.send_replace(true);
-        self.node.health.is(State::Closing);
+        self.node.health.set_state(HealthStatus::Closing);
         // What is in flight is answered first; a peer that takes nothing in holds nobody up.
-        let answered = self.node.connections.all_ended();
-        if tokio::time::timeout(LAST_ANSWERS_MAX, answered).await.is_err() {
-            let left = self.node.connections.count();
+        let drained = self.node.connections.wait_all_closed();
+        if tokio::time::timeout(DRAIN_TIMEOUT, drained).await.is_err() {
+            let remaining = self.node.connections.count();
             info!(
-                connections = left,
+                connections = remaining,
                 "closing with requests that are not answered yet"
             );
         }
@@ -203,22 +211,26 @@ impl Running {
             closed
         });
         let closing: Vec<_> = closing.collect();
-        let mut marks = Vec::new();
+        let mut offsets = Vec::new();
         for closed in closing {
-            marks.extend(closed.await.unwrap_or_default());
+            offsets.extend(closed.await.unwrap_or_default());
         }
-        let (dirs, loading) = (Arc::clone(&self.node.dirs), self.node.loading());
-        let stop = CleanShutdownMarker::for_shutdown(self.node.epoch(), self.incarnation, dirs.clean_stop());
+        let (dirs, loading) = (Arc::clone(&self.node.dirs), self.node.log_loading());
+        let marker = CleanShutdownMarker::for_shutdown(
+            self.node.epoch(),
+            self.incarnation,
+            dirs.clean_shutdown_marker(),
+        );
         let written = tokio::task::spawn_blocking(move || {
             // The checkpoints tell of logs that were not opened, too; what lanes know would take their place.
             let written = match loading {
-                Loading::Finished => dirs
-                    .write_high_watermarks(&marks)
-                    .and(dirs.write_recovery(&marks)),
-                Loading::Unfinished => Ok(()),
+                LogLoading::Finished => dirs
+                    .write_high_watermarks(&offsets)
+                    .and(dirs.write_recovery_checkpoints(&offsets)),
+                LogLoading::Unfinished => Ok(()),
             };
             // A directory that lacks something is not marked; the others are.
-            written.and(stop.map_or(Ok(()), |stop| dirs.mark_clean(&stop, loading)))
+            written.and(marker.map_or(Ok(()), |marker| dirs.mark_clean_shutdown(&marker, loading)))
         });
         match written.await {
             Ok(Ok(())) => {}
@@ -227,31 +239,33 @@ impl Running {
         }
         // From when it was asked to, for that is what whoever asked waited.
         let now = self.node.clock.now();
-        let took_ms = now.since(self.asked_at.unwrap_or(begun)).as_millis();
-        let closing_ms = now.since(begun).as_millis();
+        let took_ms = now
+            .since(self.shutdown_requested_at.unwrap_or(started))
+            .as_millis();
+        let closing_ms = now.since(started).as_millis();
         info!(?cause, took_ms, closing_ms, "stopped");
-        ending::of(cause)
+        ending::exit_reason(cause)
     }
 
     /// The stop is as clean as any other (R1.16), but what this broker leads may have no leader for a while.
-    fn say_if_not_let_go(&self, cause: &StopCause) {
-        let why = match cause {
+    fn warn_if_not_approved(&self, cause: &StopCause) {
+        let reason = match cause {
             StopCause::ShutdownTimedOut => "the controller did not let it go in time",
             StopCause::NoControllerAnswers => "no controller answers",
             StopCause::AskedAgain => "it was asked to stop again",
             _ => return,
         };
-        let led = self.node.partitions.led();
+        let led = self.node.partitions.leader_count();
         warn!(
-            why,
+            why = reason,
             led, "stopping without being let go; what this broker leads moves when a controller takes note"
         );
     }
 
-    async fn fail(self, reason: &Reason) -> ExitReason {
+    async fn fail(self, reason: &StopReason) -> ExitReason {
         error!(%reason, "stopping");
-        let why = reason.to_string();
+        let cause = reason.to_string();
         self.close(&StopCause::Orphaned).await;
-        ExitReason::Failed(why)
+        ExitReason::Failed(cause)
     }
 }

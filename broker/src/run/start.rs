@@ -16,15 +16,15 @@ use tokio::task::JoinHandle;
 use tracing::{error, warn};
 
 use super::{checkpoints, full_disks};
-use crate::controllers::follow::Following;
-use crate::controllers::session::{Life, Session};
-use crate::controllers::told::Told;
+use crate::controllers::follow::MetadataStream;
+use crate::controllers::session::{LifecycleManager, LifecycleStatus};
+use crate::controllers::told::LifecycleInput;
 use crate::node::Node;
-use crate::replication::{FetchOrder, witness};
+use crate::replication::{FetcherCommand, witness};
 use crate::storage::event::{Event, LaneHandle};
 use crate::storage::lane;
-use crate::storage::lookout::Lookout;
-use crate::storage::shared::{Doomed, Shared};
+use crate::storage::lookout::StallWatchdog;
+use crate::storage::shared::{LaneContext, PendingDeletion};
 use crate::storage::sync::SyncThreads;
 use crate::{cleaner, essential, mover};
 
@@ -51,14 +51,14 @@ pub fn network_threads() -> usize {
 pub fn lanes(
     node: &Arc<Node>,
     proposals: UnboundedSender<IsrProposal>,
-    fetching: UnboundedSender<FetchOrder>,
-    doomed: UnboundedSender<(Duration, Doomed)>,
+    fetcher_commands: UnboundedSender<FetcherCommand>,
+    pending_deletions: UnboundedSender<(Duration, PendingDeletion)>,
 ) -> std::io::Result<Vec<LaneHandle>> {
     if let Err(fault) = node.dirs.finish_deletions() {
         warn!(%fault, "what an earlier process was deleting stays behind");
     }
-    let shared = Arc::new(Shared {
-        me: node.id,
+    let shared = Arc::new(LaneContext {
+        broker_id: node.id,
         config: Arc::clone(&node.config),
         clock: Arc::clone(&node.clock),
         dirs: Arc::clone(&node.dirs),
@@ -66,17 +66,21 @@ pub fn lanes(
         metrics: Arc::clone(&node.metrics),
         lag_max: node.settings.replica_lag_max,
         syncs: SyncThreads::start(node.dirs.count(), &node.metrics)?,
-        lookout: Lookout::start(lane_count(), tokio::runtime::Handle::current())?,
+        watchdog: StallWatchdog::start(lane_count(), tokio::runtime::Handle::current())?,
         proposals,
-        fetching,
-        doomed,
+        fetcher_commands,
+        pending_deletions,
         next_waiter: std::sync::atomic::AtomicU64::new(0),
     });
     lane::start(lane_count(), &shared)
 }
 
 /// Starts the session with the controllers; `life` tells how it goes. Returns what this process is called there.
-pub fn session(node: &Arc<Node>, told: UnboundedReceiver<Told>, life: watch::Sender<Life>) -> IncarnationId {
+pub fn session(
+    node: &Arc<Node>,
+    lifecycle_tx: UnboundedReceiver<LifecycleInput>,
+    status: watch::Sender<LifecycleStatus>,
+) -> IncarnationId {
     let timing = LifecycleConfig {
         heartbeat_interval: node.settings.heartbeat_interval,
         session_timeout: node.settings.session_timeout,
@@ -87,18 +91,18 @@ pub fn session(node: &Arc<Node>, told: UnboundedReceiver<Told>, life: watch::Sen
     node.entropy.fill(&mut bits);
     let incarnation = IncarnationId(Uuid::from_random_bits(u128::from_be_bytes(bits)));
     let lifecycle = BrokerLifecycle::new(timing, node.now());
-    let session = Session::new(Arc::clone(node), lifecycle, incarnation, life);
-    session.listen(told);
+    let session = LifecycleManager::new(Arc::clone(node), lifecycle, incarnation, status);
+    session.forward_inputs(lifecycle_tx);
     essential::spawn("session", session.run());
     incarnation
 }
 
 /// Starts to follow the metadata. The session is told what every lane has applied.
-pub fn following(
+pub fn metadata_loader(
     node: &Arc<Node>,
     lanes: &[LaneHandle],
     incarnation: IncarnationId,
-    told: &UnboundedSender<Told>,
+    lifecycle_tx: &UnboundedSender<LifecycleInput>,
 ) {
     let count = NonZeroUsize::new(lanes.len()).expect("there is a lane at least");
     let idle = node.config.millis("metadata.max.idle.interval.ms");
@@ -108,21 +112,26 @@ pub fn following(
     } else {
         idle
     };
-    let follower = MetadataLoader::new(Some(node.known_cluster_id()), count, idle, node.now())
+    let loader = MetadataLoader::new(Some(node.known_cluster_id()), count, idle, node.now())
         .with_incarnation(node.id, incarnation);
     essential::spawn(
         "metadata",
-        Following::new(Arc::clone(node), follower, lanes.to_vec(), told.clone()).run(),
+        MetadataStream::new(Arc::clone(node), loader, lanes.to_vec(), lifecycle_tx.clone()).run(),
     );
 }
 
 /// Starts to watch the neighbours. The session is told what to say of them.
-pub fn witnessing(node: &Arc<Node>, told: &UnboundedSender<Told>) {
-    let told = told.clone();
+pub fn witness_task(node: &Arc<Node>, lifecycle_tx: &UnboundedSender<LifecycleInput>) {
+    let lifecycle_tx = lifecycle_tx.clone();
     // The session has ended where nobody listens any more.
-    let testify = move |testimony, is_urgent| drop(told.send(Told::Testimony { testimony, is_urgent }));
+    let report = move |witness_reports, is_urgent| {
+        drop(lifecycle_tx.send(LifecycleInput::WitnessReports {
+            witness_reports,
+            is_urgent,
+        }))
+    };
     if node.settings.is_witness {
-        essential::spawn("witness", witness::run(Arc::clone(node), testify));
+        essential::spawn("witness", witness::run(Arc::clone(node), report));
     }
 }
 
@@ -130,37 +139,41 @@ pub fn witnessing(node: &Arc<Node>, told: &UnboundedSender<Told>) {
 pub fn housekeeping(
     node: &Arc<Node>,
     lanes: &[LaneHandle],
-    removals: UnboundedReceiver<(Duration, Doomed)>,
+    removals: UnboundedReceiver<(Duration, PendingDeletion)>,
 ) -> Vec<JoinHandle<()>> {
     let interval = node.settings.high_watermark_checkpoint_interval;
     let retention_interval = node.config.millis("log.retention.check.interval.ms");
     let (lanes, dirs) = (lanes.to_vec(), Arc::clone(&node.dirs));
-    let marks = checkpoints::high_watermarks(lanes.clone(), Arc::clone(&dirs), interval);
-    let recovery = checkpoints::recovery_points(lanes.clone(), Arc::clone(&dirs));
+    let high_watermarks = checkpoints::checkpoint_high_watermarks(lanes.clone(), Arc::clone(&dirs), interval);
+    let recovery = checkpoints::checkpoint_recovery_points(lanes.clone(), Arc::clone(&dirs));
     vec![
-        tokio::spawn(marks),
+        tokio::spawn(high_watermarks),
         tokio::spawn(recovery),
         tokio::spawn(cleaner::run(Arc::clone(node), lanes.clone())),
         tokio::spawn(mover::run(Arc::clone(node))),
         tokio::spawn(mover::assigning::run(Arc::clone(node))),
-        tokio::spawn(checkpoints::retention(
+        tokio::spawn(checkpoints::run_retention(
             lanes,
             Arc::clone(&dirs),
             retention_interval,
         )),
-        tokio::spawn(checkpoints::removals(dirs, removals)),
+        tokio::spawn(checkpoints::run_deletions(dirs, removals)),
     ]
 }
 
 /// Tells the lanes and the session of directories that failed (R1.14, L-55), and the session of those that are full.
-pub fn watching_directories(node: &Arc<Node>, lanes: &[LaneHandle], told: &UnboundedSender<Told>) {
-    tokio::spawn(full_disks::watch(Arc::clone(&node.dirs), told.clone()));
-    let (dirs, lanes, told) = (Arc::clone(&node.dirs), lanes.to_vec(), told.clone());
+pub fn log_dir_watcher(
+    node: &Arc<Node>,
+    lanes: &[LaneHandle],
+    lifecycle_tx: &UnboundedSender<LifecycleInput>,
+) {
+    tokio::spawn(full_disks::watch(Arc::clone(&node.dirs), lifecycle_tx.clone()));
+    let (dirs, lanes, lifecycle_tx) = (Arc::clone(&node.dirs), lanes.to_vec(), lifecycle_tx.clone());
     tokio::spawn(async move {
         let mut known = 0;
         loop {
-            dirs.another_failed().await;
-            let failed = dirs.failed();
+            dirs.next_failure().await;
+            let failed = dirs.offline_dirs();
             if failed.len() == known {
                 // Several failed in one moment, and were told together.
                 continue;
@@ -171,14 +184,14 @@ pub fn watching_directories(node: &Arc<Node>, lanes: &[LaneHandle], told: &Unbou
                     .iter()
                     .for_each(|lane| lane.send(Event::DirectoryFailed(*dir)));
                 // The session lives as long as the node.
-                let _ = told.send(Told::DirectoryFailed(dirs.id(*dir)));
+                let _ = lifecycle_tx.send(LifecycleInput::DirectoryFailed(dirs.id(*dir)));
             }
             known = failed.len();
             if known == dirs.count() {
                 error!(
                     "every log directory is offline, and the broker stops: see to the disks of log.dirs, then start it again"
                 );
-                let _ = told.send(Told::EveryDirectoryFailed);
+                let _ = lifecycle_tx.send(LifecycleInput::AllDirectoriesFailed);
             }
         }
     });

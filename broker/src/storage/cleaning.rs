@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use super::dirs::DirIndex;
 
 /// How much there is to clean in each log of a lane whose policy compacts.
-pub type Dirts = Vec<(PartitionId, Result<CleanableRange, LogFault>)>;
+pub type CleanableRanges = Vec<(PartitionId, Result<CleanableRange, LogFault>)>;
 
 /// A step of one cleaning. Nothing comes back where there is no such partition here any more.
 pub enum CleaningStep {
@@ -36,14 +36,14 @@ pub enum CleaningStep {
 
 /// A log whose last cleaning failed (L-43).
 #[derive(Clone, Debug)]
-pub struct Uncleanable {
+pub struct UncleanableLog {
     /// Where it lies.
     pub dir: DirIndex,
     /// What waits to be cleaned in it.
     pub dirty_bytes: u64,
     /// What went wrong, and what helps.
-    pub why: Arc<str>,
+    pub reason: Arc<str>,
 }
 
 /// Those of this broker, until they are cleaned or have nothing to clean any more.
-pub type Uncleanables = Mutex<BTreeMap<PartitionId, Uncleanable>>;
+pub type UncleanableLogs = Mutex<BTreeMap<PartitionId, UncleanableLog>>;

@@ -7,56 +7,56 @@ use parking_lot::Mutex;
 use partition_log::{LogFault, SyncJob, SyncReceipt};
 use tracing::info;
 
-use super::dirs::Marks;
-use super::owned::Owned;
-use super::shared::Shared;
+use super::dirs::CheckpointOffsets;
+use super::owned::LocalPartition;
+use super::shared::LaneContext;
 
 /// Logs whose files are open at a time. A log that is written to has a handful.
-const LOGS_AT_A_TIME: usize = 256;
+const CLOSE_BATCH_SIZE: usize = 256;
 /// Syncs at a time.
-const SYNCS_AT_A_TIME: usize = 8;
+const SYNC_PARALLELISM: usize = 8;
 
 /// Closes them all. What could not be closed has no marks.
-pub fn close_all(owned: Vec<Owned>, shared: &Shared) -> Vec<Marks> {
-    let (count, mut marks) = (owned.len(), Vec::new());
-    let mut left = owned.into_iter();
+pub fn close_all(local: Vec<LocalPartition>, shared: &LaneContext) -> Vec<CheckpointOffsets> {
+    let (count, mut offsets) = (local.len(), Vec::new());
+    let mut remaining = local.into_iter();
     loop {
-        let some: Vec<Owned> = left.by_ref().take(LOGS_AT_A_TIME).collect();
-        if some.is_empty() {
-            return marks;
+        let chunk: Vec<LocalPartition> = remaining.by_ref().take(CLOSE_BATCH_SIZE).collect();
+        if chunk.is_empty() {
+            return offsets;
         }
-        marks.extend(close(some, shared));
-        info!(left = left.len(), of = count, "logs are being closed");
+        offsets.extend(close(chunk, shared));
+        info!(left = remaining.len(), of = count, "logs are being closed");
     }
 }
 
-fn close(mut owned: Vec<Owned>, shared: &Shared) -> Vec<Marks> {
+fn close(mut local: Vec<LocalPartition>, shared: &LaneContext) -> Vec<CheckpointOffsets> {
     let mut jobs = Vec::new();
     let mut results: Vec<Result<Option<SyncReceipt>, LogFault>> = Vec::new();
-    for (at, owned) in owned.iter_mut().enumerate() {
-        results.push(owned.close(shared).map(|job| {
-            jobs.extend(job.map(|job| (at, job)));
+    for (index, local) in local.iter_mut().enumerate() {
+        results.push(local.close(shared).map(|job| {
+            jobs.extend(job.map(|job| (index, job)));
             None
         }));
     }
-    for (at, synced) in sync(jobs) {
-        results[at] = synced.map(Some);
+    for (index, synced) in sync(jobs) {
+        results[index] = synced.map(Some);
     }
-    for (owned, result) in owned.iter_mut().zip(&mut results) {
+    for (local, result) in local.iter_mut().zip(&mut results) {
         if result.as_ref().is_err_and(LogFault::is_retriable) {
-            *result = owned.close_alone(shared);
+            *result = local.retry_close(shared);
         }
     }
-    let closed = owned.into_iter().zip(results);
+    let closed = local.into_iter().zip(results);
     closed
-        .filter_map(|(owned, result)| owned.closed(shared, result))
+        .filter_map(|(local, result)| local.on_closed(shared, result))
         .collect()
 }
 
-type Done = Vec<(usize, Result<SyncReceipt, LogFault>)>;
+type SyncResults = Vec<(usize, Result<SyncReceipt, LogFault>)>;
 
-fn sync(jobs: Vec<(usize, SyncJob)>) -> Done {
-    let (threads, done) = (SYNCS_AT_A_TIME.min(jobs.len()), Mutex::new(Done::new()));
+fn sync(jobs: Vec<(usize, SyncJob)>) -> SyncResults {
+    let (threads, done) = (SYNC_PARALLELISM.min(jobs.len()), Mutex::new(SyncResults::new()));
     let jobs = Mutex::new(jobs.into_iter());
     std::thread::scope(|scope| {
         for _ in 0..threads {
@@ -64,9 +64,9 @@ fn sync(jobs: Vec<(usize, SyncJob)>) -> Done {
                 loop {
                     // Not in the head of the loop: the lock would be held while the job runs.
                     let next = jobs.lock().next();
-                    let Some((at, job)) = next else { return };
+                    let Some((index, job)) = next else { return };
                     let synced = job.run();
-                    done.lock().push((at, synced));
+                    done.lock().push((index, synced));
                 }
             });
         }

@@ -27,16 +27,16 @@ use partition_log::{DirOwner, LogDir, LogDirError, LogFault, LogHost, TopicParti
 use tokio::sync::Notify;
 use tracing::{debug, error};
 
-pub use self::belonging::{DirsError, Locked, cluster_of, lock};
-pub use self::checkpoints::Loading;
-use self::directory::Moving;
-pub use self::directory::{DirIndex, DiskSpace, Standing};
-use self::marks::Cuts;
-pub use self::marks::Marks;
-use self::room::Room;
+pub use self::belonging::{LockedDirs, LogDirsError, lock, read_cluster_id};
+pub use self::checkpoints::LogLoading;
+use self::directory::FutureLogs;
+pub use self::directory::{DirIndex, DiskSpace, LogDirStatus};
+pub use self::marks::CheckpointOffsets;
+use self::marks::Truncations;
+use self::room::ExhaustionState;
 use super::recovery::RecoveryProgress;
 
-struct Dir {
+struct OpenDir {
     log_dir: Mutex<LogDir>,
     id: DirectoryId,
     path: PathBuf,
@@ -44,37 +44,38 @@ struct Dir {
 }
 
 /// All log directories, open and locked.
-pub struct Dirs {
+#[doc(alias = "LogManager")]
+pub struct LogDirs {
     host: LogHost,
     clock: Arc<dyn Clock>,
-    dirs: Vec<Dir>,
+    dirs: Vec<OpenDir>,
     /// Where each partition lies.
-    placed: Mutex<BTreeMap<TopicPartition, DirIndex>>,
+    locations: Mutex<BTreeMap<TopicPartition, DirIndex>>,
     /// Copies that an earlier process was moving.
-    moving: Mutex<Moving>,
+    future_logs: Mutex<FutureLogs>,
     /// Names change hands only under this lock; it comes before all others.
     owners: Mutex<LogOwners<TopicPartition>>,
     /// Taken after a directory's lock.
-    cuts: Mutex<Cuts>,
-    failed: Mutex<Vec<DirIndex>>,
-    another_failed: Notify,
+    truncations: Mutex<Truncations>,
+    offline_dirs: Mutex<Vec<DirIndex>>,
+    next_failure: Notify,
     /// By directory.
-    rooms: Mutex<Vec<Room>>,
-    another_refused: Notify,
+    exhaustion: Mutex<Vec<ExhaustionState>>,
+    disk_full_notify: Notify,
     /// Logs that may lie where the controller does not look for them.
     misplaced: Mutex<BTreeMap<PartitionId, DirIndex>>,
-    another_misplaced: Notify,
+    misplaced_notify: Notify,
     /// Something happened that a start after a kill should know.
     checkpoints_due: Notify,
     /// What a directory lacks to be marked clean.
-    missing: Mutex<BTreeSet<(DirIndex, &'static str)>>,
+    incomplete: Mutex<BTreeSet<(DirIndex, &'static str)>>,
     /// Of logs that were not closed in order.
     recovery: Arc<RecoveryProgress>,
     /// When the checkpoint of recovery points was last written because logs had been recovered.
     recovery_written_ms: AtomicI64,
 }
 
-impl std::fmt::Debug for Dirs {
+impl std::fmt::Debug for LogDirs {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list()
             .entries(self.dirs.iter().map(|dir| &dir.path))
@@ -82,34 +83,39 @@ impl std::fmt::Debug for Dirs {
     }
 }
 
-impl Dirs {
+impl LogDirs {
     /// Opens all of them.
     ///
     /// # Errors
     /// When one cannot be used, or partitions lie in several.
-    pub fn open(locked: Locked, clock: Arc<dyn Clock>, owner: &DirOwner) -> Result<Dirs, DirsError> {
-        let Locked { host, paths, guards } = locked;
-        let mut dirs: Vec<Dir> = Vec::new();
+    pub fn open(
+        locked: LockedDirs,
+        clock: Arc<dyn Clock>,
+        owner: &DirOwner,
+    ) -> Result<LogDirs, LogDirsError> {
+        let LockedDirs { host, paths, guards } = locked;
+        let mut dirs: Vec<OpenDir> = Vec::new();
         let mut found: BTreeMap<TopicPartition, Vec<DirIndex>> = BTreeMap::new();
-        let mut moving = Moving::new();
+        let mut future_logs = FutureLogs::new();
         for (path, guard) in paths.iter().zip(guards) {
             let log_dir = LogDir::open_locked(&host, path, guard, owner)?;
             let index = DirIndex(dirs.len());
-            for one in log_dir.partitions().map_err(LogDirError::Fault)? {
-                found.entry(one.partition).or_default().push(index);
+            for entry in log_dir.partitions().map_err(LogDirError::Fault)? {
+                found.entry(entry.partition).or_default().push(index);
             }
             for copy in log_dir.future_logs().map_err(LogDirError::Fault)? {
-                let copies = moving.entry(copy.partition.clone()).or_default();
+                let copies = future_logs.entry(copy.partition.clone()).or_default();
                 copies.push((index, copy));
             }
-            dirs.push(Dir {
+            dirs.push(OpenDir {
                 id: log_dir.id(),
                 path: path.clone(),
                 was_clean: log_dir.clean_shutdown().is_some(),
                 log_dir: Mutex::new(log_dir),
             });
         }
-        let placed = copies::one_each(&host, &paths, found, clock.wall()).map_err(DirsError::Several)?;
+        let locations = copies::unique_locations(&host, &paths, found, clock.wall())
+            .map_err(LogDirsError::DuplicatePartitions)?;
         // All of them can be used: from here on something is changed.
         for dir in &dirs {
             dir.log_dir
@@ -118,25 +124,25 @@ impl Dirs {
                 .map_err(LogDirError::Fault)?;
         }
         let is_unclean = |dir: &DirIndex| !dirs[dir.0].was_clean;
-        let to_recover = placed.values().filter(|dir| is_unclean(dir)).count();
-        Ok(Dirs {
+        let to_recover = locations.values().filter(|dir| is_unclean(dir)).count();
+        Ok(LogDirs {
             host,
             clock,
-            recovery: Arc::new(RecoveryProgress::of(to_recover)),
+            recovery: Arc::new(RecoveryProgress::new(to_recover)),
             recovery_written_ms: AtomicI64::new(0),
-            rooms: Mutex::new(vec![Room::default(); dirs.len()]),
-            missing: Mutex::default(),
+            exhaustion: Mutex::new(vec![ExhaustionState::default(); dirs.len()]),
+            incomplete: Mutex::default(),
             misplaced: Mutex::default(),
-            another_misplaced: Notify::new(),
+            misplaced_notify: Notify::new(),
             checkpoints_due: Notify::new(),
             dirs,
-            placed: Mutex::new(placed),
-            moving: Mutex::new(moving),
+            locations: Mutex::new(locations),
+            future_logs: Mutex::new(future_logs),
             owners: Mutex::default(),
-            cuts: Mutex::default(),
-            failed: Mutex::default(),
-            another_failed: Notify::new(),
-            another_refused: Notify::new(),
+            truncations: Mutex::default(),
+            offline_dirs: Mutex::default(),
+            next_failure: Notify::new(),
+            disk_full_notify: Notify::new(),
         })
     }
 
@@ -156,20 +162,20 @@ impl Dirs {
     }
 
     /// The one that is called so in `log.dirs`.
-    pub fn at(&self, path: &Path) -> Option<DirIndex> {
+    pub fn find_by_path(&self, path: &Path) -> Option<DirIndex> {
         self.dirs.iter().position(|dir| dir.path == path).map(DirIndex)
     }
 
     /// Every directory as it is now. Asks the disks.
-    pub fn standings(&self) -> Vec<(DirIndex, Standing)> {
-        let failed = self.failed.lock().clone();
-        let standing = |(index, dir): (usize, &Dir)| {
-            let works = !failed.contains(&DirIndex(index));
-            let space = works.then(|| self.space(&dir.path)).flatten();
+    pub fn statuses(&self) -> Vec<(DirIndex, LogDirStatus)> {
+        let failed = self.offline_dirs.lock().clone();
+        let status = |(index, dir): (usize, &OpenDir)| {
+            let is_online = !failed.contains(&DirIndex(index));
+            let space = is_online.then(|| self.space(&dir.path)).flatten();
             let path = dir.path.clone();
-            (DirIndex(index), Standing { path, space })
+            (DirIndex(index), LogDirStatus { path, space })
         };
-        self.dirs.iter().enumerate().map(standing).collect()
+        self.dirs.iter().enumerate().map(status).collect()
     }
 
     fn space(&self, path: &Path) -> Option<DiskSpace> {
@@ -187,37 +193,47 @@ impl Dirs {
 
     /// `what` could not be done, to `whom`. The one place where a fault of the disk is told, and where a directory fails
     /// because of it (L-55). A full disk is no failure: what was to be written is refused, and that is told once a minute.
-    pub fn report(&self, dir: DirIndex, what: &'static str, whom: &dyn Display, fault: &LogFault) {
+    pub fn report_fault(
+        &self,
+        dir: DirIndex,
+        operation: &'static str,
+        subject: &dyn Display,
+        fault: &LogFault,
+    ) {
         let directory = self.dirs[dir.0].path.display();
         if let LogFault::DiskFull { .. } = fault {
-            let told = self.rooms.lock()[dir.0].refused(self.now());
-            self.another_refused.notify_one();
-            match told {
-                Some(refused) => error!(%directory, refused, last = what, %whom, %fault,
+            let to_log = self.exhaustion.lock()[dir.0].record_disk_full(self.now());
+            self.disk_full_notify.notify_one();
+            match to_log {
+                Some(refused) => error!(%directory, refused, last = operation, whom = %subject, %fault,
                     "the disk is full: writes are refused until there is room"),
-                None => debug!(%directory, what, %whom, %fault, "refused on a full disk"),
+                None => {
+                    debug!(%directory, what = operation, whom = %subject, %fault, "refused on a full disk")
+                }
             }
             return;
         }
         if let LogFault::Exhausted { .. } = fault {
-            return self.ran_short(dir, what, whom, fault);
+            return self.report_shortage(dir, operation, subject, fault);
         }
-        if self.has_failed(dir) {
-            debug!(%directory, what, %whom, %fault, "in a directory that failed");
+        if self.is_offline(dir) {
+            debug!(%directory, what = operation, whom = %subject, %fault, "in a directory that failed");
             return;
         }
         match fault.is_log_dir_failure() {
             true => {
-                error!(what, %whom, %fault, "the disk failed");
-                self.fail(dir);
+                error!(what = operation, whom = %subject, %fault, "the disk failed");
+                self.mark_offline(dir);
             }
-            false => error!(what, %whom, %fault, "the disk holds something else than was written"),
+            false => {
+                error!(what = operation, whom = %subject, %fault, "the disk holds something else than was written")
+            }
         }
     }
 
     /// A log was not closed in order: the next start looks at it again.
-    pub fn was_not_closed(&self, dir: DirIndex) {
-        self.missing.lock().insert((dir, "a log"));
+    pub fn mark_unclean(&self, dir: DirIndex) {
+        self.incomplete.lock().insert((dir, "a log"));
     }
 
     /// The time on the core's clock.
@@ -226,30 +242,30 @@ impl Dirs {
     }
 
     /// A directory does not work any more.
-    fn fail(&self, dir: DirIndex) {
-        let mut failed = self.failed.lock();
+    fn mark_offline(&self, dir: DirIndex) {
+        let mut failed = self.offline_dirs.lock();
         if !failed.contains(&dir) {
             failed.push(dir);
             error!(directory = %self.dirs[dir.0].path.display(), failed = failed.len(), of = self.dirs.len(),
                 "a log directory is offline: its replicas stay out of service until the disk works and this broker is \
                 restarted");
-            self.another_failed.notify_one();
+            self.next_failure.notify_one();
         }
     }
 
     /// Whether a directory does not work any more.
-    pub fn has_failed(&self, dir: DirIndex) -> bool {
-        self.failed.lock().contains(&dir)
+    pub fn is_offline(&self, dir: DirIndex) -> bool {
+        self.offline_dirs.lock().contains(&dir)
     }
 
     /// Those that do not work any more.
-    pub fn failed(&self) -> Vec<DirIndex> {
-        self.failed.lock().clone()
+    pub fn offline_dirs(&self) -> Vec<DirIndex> {
+        self.offline_dirs.lock().clone()
     }
 
     /// Waits until one more directory does not work any more.
-    pub async fn another_failed(&self) {
-        self.another_failed.notified().await;
+    pub async fn next_failure(&self) {
+        self.next_failure.notified().await;
     }
 
     /// The machine that the logs live on.

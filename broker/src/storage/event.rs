@@ -19,11 +19,11 @@ use partition_log::{
 use tokio::sync::oneshot;
 use wire::batch::Batch;
 
-use super::cleaning::{CleaningStep, Dirts};
-use super::dirs::{DirIndex, Marks};
-use super::follower::FetchedPart;
-use super::moves::LastStep;
-use super::ticket::Ticket;
+use super::cleaning::{CleanableRanges, CleaningStep};
+use super::dirs::{CheckpointOffsets, DirIndex};
+use super::follower::FetchedData;
+use super::moves::FinishMove;
+use super::ticket::DelayedProduce;
 
 /// Something for a lane to do.
 pub enum Event {
@@ -34,16 +34,16 @@ pub enum Event {
         /// The batch, a slice of the received frame.
         batch: Batch,
         /// Under which conditions.
-        wish: Wish,
+        options: AppendOptions,
         /// Whom to report to, and under which place.
-        ticket: (Arc<Ticket>, usize),
+        delayed_produce: (Arc<DelayedProduce>, usize),
     },
     /// A producer is about to write in a transaction (T-20). Nothing comes where this broker does not lead.
-    Guard(PartitionId, TxnProducer, oneshot::Sender<VerificationStatus>),
+    StartVerification(PartitionId, TxnProducer, oneshot::Sender<VerificationStatus>),
     /// Which producers does the log remember? Nothing comes where there is no such partition here.
-    Producers(PartitionId, oneshot::Sender<Vec<ActiveProducer>>),
+    DescribeProducers(PartitionId, oneshot::Sender<Vec<ActiveProducer>>),
     /// Nobody waits for this any more.
-    Forget(PartitionId, WaiterId),
+    CancelWait(PartitionId, WaiterId),
     /// A follower fetched here.
     FollowerFetched {
         /// Which partition.
@@ -54,9 +54,9 @@ pub enum Event {
         fetch: FollowerFetch,
     },
     /// This broker fetched from a leader.
-    Fetched(FetchedPart),
+    Fetched(FetchedData),
     /// The controller answered a proposal.
-    IsrAnswered(PartitionId, AlterPartitionResult),
+    AlterPartitionResponse(PartitionId, AlterPartitionResult),
     /// The metadata changed.
     Metadata {
         /// What it asks of the partitions of this lane.
@@ -73,7 +73,7 @@ pub enum Event {
         /// Before which offset.
         before: i64,
         /// Nothing comes where there is no such partition here.
-        reply: oneshot::Sender<Result<Deletion, DeletionFailure>>,
+        reply: oneshot::Sender<Result<DelayedDeleteRecords, DeletionFailure>>,
     },
     /// Where do the logs of all replicas that are alive start at the latest? Nothing comes where there is no such
     /// partition here.
@@ -81,36 +81,36 @@ pub enum Event {
     /// A log was synced, or was not.
     Synced(PartitionId, Result<SyncReceipt, LogFault>),
     /// What is to be written into the checkpoints?
-    Marks(oneshot::Sender<Vec<Marks>>),
+    CollectCheckpoints(oneshot::Sender<Vec<CheckpointOffsets>>),
     /// A log directory failed.
     DirectoryFailed(DirIndex),
     /// Old segments may go (L-30 to L-33), and producers that are silent (T-9).
-    Retain,
+    ApplyRetention,
     /// How much is there to clean?
-    Dirt(oneshot::Sender<Dirts>),
+    CollectCleanable(oneshot::Sender<CleanableRanges>),
     /// The cleaner works on this partition.
     Clean(PartitionId, CleaningStep),
     /// Its log has a copy in another directory that has caught up.
-    Move(PartitionId, Box<LastStep>),
+    Move(PartitionId, Box<FinishMove>),
     /// Close every log and end.
-    Close(oneshot::Sender<Vec<Marks>>),
+    Close(oneshot::Sender<Vec<CheckpointOffsets>>),
 }
 
 /// Under which conditions a batch is appended.
 #[derive(Clone, Copy, Debug)]
-pub struct Wish {
+pub struct AppendOptions {
     /// What whoever sends it wants to be told.
     pub acks: Acks,
     /// Who that is.
     pub origin: AppendOrigin,
     /// Only under this leadership: what is appended was decided under it.
-    pub under: Option<LeaderEpoch>,
+    pub leader_epoch: Option<LeaderEpoch>,
     /// What it is to a transaction.
     pub transaction: Option<TxnAppend>,
 }
 
 /// A deletion of records that has begun: the log start is where it must be here, and maybe not yet elsewhere.
-pub struct Deletion {
+pub struct DelayedDeleteRecords {
     /// The name of the wait.
     pub waiter: WaiterId,
     /// How the wait ended, when it has.
@@ -123,51 +123,51 @@ pub enum DeletionFailure {
     /// This broker may not, or not so much.
     Refused(DeleteRecordsRefusal),
     /// The topic's `cleanup.policy` keeps what is not superseded (L-27).
-    NotByPolicy,
+    PolicyViolation,
     /// The disk failed.
     Fault,
 }
 
 /// A lane as whoever brings it work may run it.
-pub trait Visited: Send {
+pub trait InlineLane: Send {
     /// Does what the event asks, if that takes a moment and no more; else gives it back.
-    fn take_at_once(&mut self, event: Event) -> Option<Event>;
+    fn try_handle_inline(&mut self, event: Event) -> Option<Event>;
 }
 
 /// The way to a lane.
 #[derive(Clone, Debug)]
 pub struct LaneHandle {
     sender: Sender<Event>,
-    door: Arc<Door>,
+    state: Arc<LaneState>,
 }
 
 #[derive(Debug, Default)]
-struct Door {
+struct LaneState {
     /// Events that were sent and are not done.
     queued: AtomicUsize,
-    lane: OnceLock<Weak<Mutex<dyn Visited>>>,
+    lane: OnceLock<Weak<Mutex<dyn InlineLane>>>,
 }
 
 impl LaneHandle {
     /// A new queue: the way in, and what a lane takes out.
-    pub fn to_a_queue() -> (LaneHandle, Receiver<Event>) {
+    pub fn channel() -> (LaneHandle, Receiver<Event>) {
         let (sender, events) = std::sync::mpsc::channel();
-        let door = Arc::default();
-        (LaneHandle { sender, door }, events)
+        let state = Arc::default();
+        (LaneHandle { sender, state }, events)
     }
 
-    /// From now on [`LaneHandle::bring`] may run this lane.
-    pub fn leads_to(&self, lane: Weak<Mutex<dyn Visited>>) {
-        self.door.lane.get_or_init(|| lane);
+    /// From now on [`LaneHandle::send_or_run_inline`] may run this lane.
+    pub fn attach(&self, lane: Weak<Mutex<dyn InlineLane>>) {
+        self.state.lane.get_or_init(|| lane);
     }
 
-    pub(super) fn visited(&self) -> Option<Arc<Mutex<dyn Visited>>> {
-        self.door.lane.get()?.upgrade()
+    pub(super) fn inline_lane(&self) -> Option<Arc<Mutex<dyn InlineLane>>> {
+        self.state.lane.get()?.upgrade()
     }
 
     /// The lane has done so many events of its queue.
-    pub fn done(&self, events: usize) {
-        self.door.queued.fetch_sub(events, Ordering::Release);
+    pub fn mark_processed(&self, events: usize) {
+        self.state.queued.fetch_sub(events, Ordering::Release);
     }
 
     /// Puts an event at the end of the queue. After the lane has ended nothing happens.
@@ -175,21 +175,21 @@ impl LaneHandle {
     /// The queue itself has no bound; what enters it is bounded where it is admitted: by the requests and bytes that a
     /// connection and the node may have pending, and by one fetch and one proposal per partition.
     pub fn send(&self, event: Event) {
-        self.door.queued.fetch_add(1, Ordering::Relaxed);
+        self.state.queued.fetch_add(1, Ordering::Relaxed);
         // A lane ends only with the process; those who wait then see their channels close.
         let _ = self.sender.send(event);
     }
 
     /// As [`LaneHandle::send`], but a lane that is idle is run on this thread: to wake another, and be woken by it, costs more than a
     /// small append. The order of events is the same either way. The caller must hold no lock.
-    pub fn bring(&self, event: Event) {
-        let is_idle = self.door.queued.load(Ordering::Acquire) == 0;
-        let lane = self.visited().filter(|_| is_idle);
-        let left = match lane.as_deref().and_then(Mutex::try_lock) {
-            Some(mut lane) => lane.take_at_once(event),
+    pub fn send_or_run_inline(&self, event: Event) {
+        let is_idle = self.state.queued.load(Ordering::Acquire) == 0;
+        let lane = self.inline_lane().filter(|_| is_idle);
+        let unhandled = match lane.as_deref().and_then(Mutex::try_lock) {
+            Some(mut lane) => lane.try_handle_inline(event),
             None => Some(event),
         };
-        if let Some(event) = left {
+        if let Some(event) = unhandled {
             self.send(event);
         }
     }

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 /// What the lane is to do with its log.
 #[derive(Clone, Debug)]
-pub enum Work {
+pub enum FollowerOp {
     /// Append these batches at `from`, then take in what the leader said of its log (F-25).
     Append {
         /// Where this log must end, or the batches are not for it.
@@ -18,7 +18,7 @@ pub enum Work {
         /// Batches as they came, a slice of the received frame.
         batches: Bytes,
         /// The leader's watermark.
-        watermark: HighWatermark,
+        high_watermark: HighWatermark,
         /// The leader's log start.
         log_start: LogStart,
     },
@@ -28,29 +28,29 @@ pub enum Work {
     Restart(LogStart),
 }
 
-impl Work {
+impl FollowerOp {
     /// Whether nothing is to be done to the log's files.
     pub fn is_empty(&self) -> bool {
-        matches!(self, Work::Append { batches, .. } if batches.is_empty())
+        matches!(self, FollowerOp::Append { batches, .. } if batches.is_empty())
     }
 }
 
 /// Work for the log of a partition that this broker follows.
 #[derive(Debug)]
-pub struct FetchedPart {
+pub struct FetchedData {
     /// Which partition.
     pub partition: PartitionId,
     /// The leadership under which it was fetched; under another one it is void (F-26).
     pub leader_epoch: LeaderEpoch,
     /// What is to be done.
-    pub work: Work,
+    pub op: FollowerOp,
     /// Told what became of it; dropped where the replica follows somebody else by now, or leads, or is gone.
     pub done: oneshot::Sender<LogWriteOutcome>,
 }
 
-impl FetchedPart {
+impl FetchedData {
     /// The partition is not here any more.
-    pub fn nobody_is_here(self) {
+    pub fn discard(self) {
         drop(self.done);
     }
 }

@@ -18,12 +18,12 @@ use partition_log::{ReadView, TopicPartition};
 
 use super::dirs::DirIndex;
 use super::event::{Event, LaneHandle};
-use super::ticket::Ticket;
-use super::waiting_fetches::WaitingFetches;
-use crate::metrics::TopicTraffic;
+use super::ticket::DelayedProduce;
+use super::waiting_fetches::DelayedFetches;
+use crate::metrics::TopicMetrics;
 
 /// One partition with a replica here.
-pub struct Hosted {
+pub struct PartitionHandle {
     /// Its identity.
     pub id: PartitionId,
     /// Its name.
@@ -32,40 +32,40 @@ pub struct Hosted {
     pub lane: LaneHandle,
     /// Its log, to be read.
     pub log: ReadView,
-    /// Where it lies; see [`Hosted::dir`].
+    /// Where it lies; see [`PartitionHandle::dir`].
     pub(super) dir: AtomicUsize,
     /// Its role, published by the lane.
-    pub seen: ArcSwap<Seen>,
+    pub snapshot: ArcSwap<ReplicaSnapshot>,
     /// Fetches that wait here.
-    pub waits: WaitingFetches,
+    pub delayed_fetches: DelayedFetches,
     /// What fetches have told of its followers; empty unless consumers are sent to them (F-44).
     pub followers: Mutex<ReplicaSelector>,
     /// What its topic counts.
-    pub traffic: Arc<TopicTraffic>,
+    pub traffic: Arc<TopicMetrics>,
     /// While this broker follows: how many committed records of the leader were missing here after the last fetch.
     pub lag: AtomicU64,
     /// How many producers its log remembered a moment ago.
     pub producers: AtomicUsize,
     /// Since when one open transaction has held its readers up, in ms since 1970; the largest number if there is none.
-    pub held_since_ms: AtomicI64,
+    pub lso_blocked_since_ms: AtomicI64,
 }
 
-impl Hosted {
+impl PartitionHandle {
     /// Where its log lies.
     pub fn dir(&self) -> DirIndex {
         DirIndex(self.dir.load(Ordering::Acquire))
     }
 
     /// What an unclean election wants to know of it.
-    pub fn report(&self) -> LogReport {
+    pub fn log_report(&self) -> LogReport {
         // The epoch first: once it is seen, the fetcher has stopped, and the log stays as it is.
-        let view = &self.seen.load().view;
+        let view = &self.snapshot.load().view;
         let bounds = self.log.bounds();
         let last = ids::Offset(bounds.log_end.0 - 1);
         let last_epoch = self.log.epochs().epoch_for_offset(last);
-        let leads = matches!(view.serving, ServingState::Leader { .. });
+        let is_leader = matches!(view.serving, ServingState::Leader { .. });
         let committed_end = match i64::try_from(self.lag.load(Ordering::Relaxed)) {
-            Ok(lag @ 1..) if !leads => bounds.log_end.0.saturating_add(lag),
+            Ok(lag @ 1..) if !is_leader => bounds.log_end.0.saturating_add(lag),
             _ => bounds.high_watermark.0,
         };
         LogReport {
@@ -78,65 +78,65 @@ impl Hosted {
         }
     }
 
-    pub(super) fn lies_in(&self, dir: DirIndex) {
+    pub(super) fn set_dir(&self, dir: DirIndex) {
         self.dir.store(dir.0, Ordering::Release);
     }
 }
 
 /// What readers see of a replica. Bounds of the log are not taken from here: [`ReadView::bounds`] is newer.
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub struct ReplicaSnapshot {
     /// Role, leader, epoch.
     pub view: ReplicaView,
     /// What the image says of it.
     pub assignment: ReplicaAssignment,
     /// The last leadership that this broker had, if any since it started.
-    pub led: Option<LeaderEpoch>,
+    pub last_leader_epoch: Option<LeaderEpoch>,
 }
 
-impl Seen {
+impl ReplicaSnapshot {
     /// A replica as it is now; `led` is what was seen before.
-    pub fn of(replica: &Replica, led: Option<LeaderEpoch>) -> Seen {
+    pub fn new(replica: &Replica, led: Option<LeaderEpoch>) -> ReplicaSnapshot {
         let view = replica.view();
-        let leads = matches!(view.serving, ServingState::Leader { .. });
-        let led = if leads { Some(view.leader_epoch) } else { led };
-        Seen {
+        let is_leader = matches!(view.serving, ServingState::Leader { .. });
+        let led = if is_leader { Some(view.leader_epoch) } else { led };
+        ReplicaSnapshot {
             view,
             assignment: replica.assignment().clone(),
-            led,
+            last_leader_epoch: led,
         }
     }
 }
 
 /// Why a partition is not served here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NotHere {
+pub enum PartitionUnavailable {
     /// This broker leads it, and could not open its log.
-    Unopened,
+    LogOffline,
     /// It has no replica here, as far as this broker knows, or an unopened one while somebody else leads.
-    Unknown,
+    NotHosted,
 }
 
 /// A replica that this broker is to have.
-enum Here {
+enum HostedPartition {
     /// A lane has its log open.
-    Hosted(Arc<Hosted>),
+    Online(Arc<PartitionHandle>),
     /// Its log could not be opened.
-    Unopened,
+    LogOffline,
 }
 
 /// All partitions with a replica here.
 #[derive(Default)]
-pub struct Partitions {
-    by_id: RwLock<HashMap<PartitionId, Here>>,
+pub struct PartitionRegistry {
+    by_id: RwLock<HashMap<PartitionId, HostedPartition>>,
 }
 
-impl Partitions {
+impl PartitionRegistry {
     /// The partition, if it has a replica here whose log is open.
-    pub fn get(&self, id: PartitionId) -> Option<Arc<Hosted>> {
+    pub fn get(&self, id: PartitionId) -> Option<Arc<PartitionHandle>> {
         match self.by_id.read().get(&id) {
-            Some(Here::Hosted(hosted)) => Some(Arc::clone(hosted)),
-            Some(Here::Unopened) | None => None,
+            Some(HostedPartition::Online(handle)) => Some(Arc::clone(handle)),
+            Some(HostedPartition::LogOffline) | None => None,
         }
     }
 
@@ -144,63 +144,73 @@ impl Partitions {
     ///
     /// # Errors
     /// Why it is not served here. Where another broker leads, the client is better off there, whatever this one lacks.
-    pub fn find(&self, id: PartitionId, state: &Partition, me: BrokerId) -> Result<Arc<Hosted>, NotHere> {
+    pub fn find(
+        &self,
+        id: PartitionId,
+        state: &Partition,
+        broker_id: BrokerId,
+    ) -> Result<Arc<PartitionHandle>, PartitionUnavailable> {
         match self.by_id.read().get(&id) {
-            Some(Here::Hosted(hosted)) => Ok(Arc::clone(hosted)),
-            Some(Here::Unopened) if state.leader == Some(me) => Err(NotHere::Unopened),
-            Some(Here::Unopened) | None => Err(NotHere::Unknown),
+            Some(HostedPartition::Online(handle)) => Ok(Arc::clone(handle)),
+            Some(HostedPartition::LogOffline) if state.leader == Some(broker_id) => {
+                Err(PartitionUnavailable::LogOffline)
+            }
+            Some(HostedPartition::LogOffline) | None => Err(PartitionUnavailable::NotHosted),
         }
     }
 
     /// Waits until everything of a ticket is decided. After `time` what waits for replicas is timed out.
-    pub async fn decide_within(&self, ticket: &Ticket, time: Duration) {
-        if tokio::time::timeout(time, ticket.decided()).await.is_ok() {
+    pub async fn await_completion(&self, delayed: &DelayedProduce, timeout: Duration) {
+        if tokio::time::timeout(timeout, delayed.completion()).await.is_ok() {
             return;
         }
         // Appends take their time on a slow disk, and their outcome must be known; only waits can be given up.
-        ticket.appended().await;
-        for (partition, waiter) in ticket.expire() {
-            if let Some(hosted) = self.get(partition) {
-                hosted.lane.send(Event::Forget(partition, waiter));
+        delayed.appended().await;
+        for (partition, waiter) in delayed.expire() {
+            if let Some(handle) = self.get(partition) {
+                handle.lane.send(Event::CancelWait(partition, waiter));
             }
         }
     }
 
     /// Shows each whose log is open.
-    pub fn each(&self, mut show: impl FnMut(&Hosted)) {
-        open(&self.by_id.read()).for_each(|hosted| show(hosted));
+    pub fn for_each(&self, mut visit: impl FnMut(&PartitionHandle)) {
+        online(&self.by_id.read()).for_each(|handle| visit(handle));
     }
 
     /// How many of them this broker leads.
-    pub fn led(&self) -> usize {
+    pub fn leader_count(&self) -> usize {
         let mut led = 0;
-        self.each(|hosted| {
-            let leads = matches!(hosted.seen.load().view.serving, ServingState::Leader { .. });
-            led += usize::from(leads);
+        self.for_each(|handle| {
+            let is_leader = matches!(handle.snapshot.load().view.serving, ServingState::Leader { .. });
+            led += usize::from(is_leader);
         });
         led
     }
 
     /// All of them, in no order.
-    pub fn all(&self) -> Vec<Arc<Hosted>> {
-        open(&self.by_id.read()).cloned().collect()
+    pub fn all(&self) -> Vec<Arc<PartitionHandle>> {
+        online(&self.by_id.read()).cloned().collect()
     }
 
     /// How many there are.
     pub fn len(&self) -> usize {
-        open(&self.by_id.read()).count()
+        online(&self.by_id.read()).count()
     }
 
     /// A lane has opened this one, or opened it again. Returns whether it could not be opened before.
-    pub fn insert(&self, hosted: Arc<Hosted>) -> bool {
-        let before = self.by_id.write().insert(hosted.id, Here::Hosted(hosted));
-        matches!(before, Some(Here::Unopened))
+    pub fn insert(&self, handle: Arc<PartitionHandle>) -> bool {
+        let before = self
+            .by_id
+            .write()
+            .insert(handle.id, HostedPartition::Online(handle));
+        matches!(before, Some(HostedPartition::LogOffline))
     }
 
     /// A lane could not open this one. Returns whether that is new.
-    pub fn cannot_be_opened(&self, id: PartitionId) -> bool {
-        let before = self.by_id.write().insert(id, Here::Unopened);
-        !matches!(before, Some(Here::Unopened))
+    pub fn mark_offline(&self, id: PartitionId) -> bool {
+        let before = self.by_id.write().insert(id, HostedPartition::LogOffline);
+        !matches!(before, Some(HostedPartition::LogOffline))
     }
 
     /// A lane has let this one go.
@@ -209,9 +219,9 @@ impl Partitions {
     }
 }
 
-fn open(by_id: &HashMap<PartitionId, Here>) -> impl Iterator<Item = &Arc<Hosted>> {
-    by_id.values().filter_map(|here| match here {
-        Here::Hosted(hosted) => Some(hosted),
-        Here::Unopened => None,
+fn online(by_id: &HashMap<PartitionId, HostedPartition>) -> impl Iterator<Item = &Arc<PartitionHandle>> {
+    by_id.values().filter_map(|entry| match entry {
+        HostedPartition::Online(handle) => Some(handle),
+        HostedPartition::LogOffline => None,
     })
 }

@@ -17,50 +17,50 @@ use parking_lot::Mutex;
 use wire::batch::Batch;
 
 use super::closing;
-use super::event::{Event, LaneHandle, Visited, Wish};
-use super::follower::FetchedPart;
-use super::owned::{Effort, Owned, Unopened};
-use super::shared::{LogConfigs, Shared};
-use super::ticket::{PartState, Ticket};
-use super::told::Waits;
+use super::event::{AppendOptions, Event, InlineLane, LaneHandle};
+use super::follower::FetchedData;
+use super::owned::{AppendCost, LocalPartition, OpenFailure};
+use super::shared::{LaneContext, LogConfigs};
+use super::ticket::{AppendState, DelayedProduce};
+use super::told::Waiters;
 use crate::essential;
 
 /// Longest pause between two looks at the time.
 const TICK: Duration = Duration::from_millis(500);
 /// Pause between two attempts to open logs for which there was no room, or no descriptor.
-const OPEN_AGAIN: Duration = Duration::from_secs(2);
+const OPEN_RETRY_BACKOFF: Duration = Duration::from_secs(2);
 /// Events taken in before what they need synced is synced and answered together.
 const BATCH_MAX: usize = 256;
 /// A lane that was at work for so long in one go may have a disk that stalls.
-const STALL: Duration = Duration::from_millis(20);
+const STALL_THRESHOLD: Duration = Duration::from_millis(20);
 /// For so long only its own thread writes then.
-const AFTER_STALL: Duration = Duration::from_secs(1);
+const STALL_COOLDOWN: Duration = Duration::from_secs(1);
 
 /// Starts the lanes.
 ///
 /// # Errors
 /// When the system gives no thread.
-pub fn start(count: usize, shared: &Arc<Shared>) -> std::io::Result<Vec<LaneHandle>> {
-    shared.dirs.write_checkpoints_again();
+pub fn start(count: usize, shared: &Arc<LaneContext>) -> std::io::Result<Vec<LaneHandle>> {
+    shared.dirs.rewrite_checkpoints();
     (0..count)
         .map(|index| {
-            let (handle, events) = LaneHandle::to_a_queue();
+            let (handle, events) = LaneHandle::channel();
             let lane = Arc::new(Mutex::new(Lane {
                 index,
                 shared: Arc::clone(shared),
                 handle: handle.clone(),
-                owned: HashMap::new(),
+                partitions: HashMap::new(),
                 unopened: HashMap::new(),
-                open_again: Moment::START,
-                waits: HashMap::new(),
+                retry_open_at: Moment::START,
+                waiters: HashMap::new(),
                 unsynced: Vec::new(),
                 next_tick: Moment::START,
-                calm_from: Moment::default(),
+                inline_allowed_at: Moment::default(),
             }));
-            let visited: Arc<Mutex<dyn Visited>> = lane.clone();
-            handle.leads_to(Arc::downgrade(&visited));
-            shared.metrics.lanes.joined();
-            essential::thread(format!("lane-{index}"), "lane", move || run(&lane, &events))?;
+            let inline: Arc<Mutex<dyn InlineLane>> = lane.clone();
+            handle.attach(Arc::downgrade(&inline));
+            shared.metrics.lanes.add_thread();
+            essential::spawn_thread(format!("lane-{index}"), "lane", move || run(&lane, &events))?;
             Ok(handle)
         })
         .collect()
@@ -74,7 +74,7 @@ fn run(lane: &Mutex<Lane>, events: &Receiver<Event>) {
             Err(RecvTimeoutError::Disconnected) => return,
         };
         let events = first.into_iter().chain(events.try_iter().take(BATCH_MAX));
-        if lane.lock().round(events) == Life::Ends {
+        if lane.lock().process_batch(events) == LoopControl::Stop {
             return;
         }
     }
@@ -82,124 +82,124 @@ fn run(lane: &Mutex<Lane>, events: &Receiver<Event>) {
 
 struct Lane {
     index: usize,
-    shared: Arc<Shared>,
+    shared: Arc<LaneContext>,
     handle: LaneHandle,
-    owned: HashMap<PartitionId, Owned>,
+    partitions: HashMap<PartitionId, LocalPartition>,
     /// Partitions whose log waits for what had run out, such as room on the disk.
     unopened: HashMap<PartitionId, (ReplicaAssignment, Arc<Image>)>,
     /// When opening them is tried again.
-    open_again: Moment,
-    waits: Waits,
+    retry_open_at: Moment,
+    waiters: Waiters,
     /// Partitions with appends that are answered after a sync.
     unsynced: Vec<PartitionId>,
     /// When the partitions look at the time again.
     next_tick: Moment,
     /// From when on threads of the network may write here.
-    calm_from: Moment,
+    inline_allowed_at: Moment,
 }
 
 /// Whether a lane goes on.
 #[derive(PartialEq, Eq)]
-enum Life {
-    GoesOn,
-    Ends,
+enum LoopControl {
+    Continue,
+    Stop,
 }
 
-impl Visited for Lane {
-    fn take_at_once(&mut self, event: Event) -> Option<Event> {
-        let began = self.shared.clock.now();
-        match self.effort(&event) {
-            Effort::Memory => essential::call("lane", || self.take(event)),
-            Effort::OneWrite if self.calm_from <= began => {
-                let (lookout, index) = (Arc::clone(&self.shared.lookout), self.index);
-                lookout.watching(index, || essential::call("lane", || self.take(event)))
+impl InlineLane for Lane {
+    fn try_handle_inline(&mut self, event: Event) -> Option<Event> {
+        let start = self.shared.clock.now();
+        match self.cost(&event) {
+            AppendCost::InMemory => essential::call("lane", || self.handle_event(event)),
+            AppendCost::SingleWrite if self.inline_allowed_at <= start => {
+                let (watchdog, index) = (Arc::clone(&self.shared.watchdog), self.index);
+                watchdog.watch(index, || essential::call("lane", || self.handle_event(event)))
             }
-            Effort::OneWrite | Effort::More => return Some(event),
+            AppendCost::SingleWrite | AppendCost::Blocking => return Some(event),
         };
-        self.worked_since(began);
+        self.record_busy_time(start);
         None
     }
 }
 
 impl Lane {
     /// What its own thread does each time that it is woken.
-    fn round(&mut self, events: impl Iterator<Item = Event>) -> Life {
-        let began = self.shared.clock.now();
-        let mut taken = 0;
+    fn process_batch(&mut self, events: impl Iterator<Item = Event>) -> LoopControl {
+        let start = self.shared.clock.now();
+        let mut count = 0;
         for event in events {
-            if self.take(event) == Life::Ends {
-                return Life::Ends;
+            if self.handle_event(event) == LoopControl::Stop {
+                return LoopControl::Stop;
             }
-            taken += 1;
+            count += 1;
         }
-        self.sync_and_answer();
+        self.sync_and_respond();
         self.tick();
-        self.worked_since(began);
-        self.handle.done(taken);
-        Life::GoesOn
+        self.record_busy_time(start);
+        self.handle.mark_processed(count);
+        LoopControl::Continue
     }
 
-    fn worked_since(&mut self, began: Moment) {
+    fn record_busy_time(&mut self, start: Moment) {
         let now = self.shared.clock.now();
-        let worked = now.since(began);
-        self.shared.metrics.lanes.worked(worked);
-        if STALL <= worked {
-            self.calm_from = now.after(AFTER_STALL);
+        let worked = now.since(start);
+        self.shared.metrics.lanes.record(worked);
+        if STALL_THRESHOLD <= worked {
+            self.inline_allowed_at = now.after(STALL_COOLDOWN);
         }
     }
 
-    fn effort(&self, event: &Event) -> Effort {
-        let effort = match event {
+    fn cost(&self, event: &Event) -> AppendCost {
+        let cost = match event {
             Event::Append { partition, batch, .. } => {
-                self.owned.get(partition).map(|o| o.effort_of_batch(batch))
+                self.partitions.get(partition).map(|o| o.batch_cost(batch))
             }
             Event::Fetched(part) => self
-                .owned
+                .partitions
                 .get(&part.partition)
-                .map(|o| o.effort_of_work(&part.work)),
-            Event::FollowerFetched { .. } => Some(Effort::Memory),
+                .map(|o| o.follower_op_cost(&part.op)),
+            Event::FollowerFetched { .. } => Some(AppendCost::InMemory),
             _ => None,
         };
-        effort.unwrap_or(Effort::More)
+        cost.unwrap_or(AppendCost::Blocking)
     }
 
-    fn take(&mut self, event: Event) -> Life {
+    fn handle_event(&mut self, event: Event) -> LoopControl {
         match event {
             Event::Append {
                 partition,
                 batch,
-                wish,
-                ticket,
-            } => self.append(partition, &batch, wish, ticket),
-            Event::Guard(partition, entrant, reply) => {
-                self.with(partition, |o, s, _| o.guard(s, entrant, reply))
+                options,
+                delayed_produce: delayed,
+            } => self.append(partition, &batch, options, delayed),
+            Event::StartVerification(partition, txn_producer, reply) => {
+                self.with_partition(partition, |o, s, _| o.start_verification(s, txn_producer, reply))
             }
-            Event::Producers(partition, reply) => {
-                self.with(partition, |o, _, _| drop(reply.send(o.producers())))
+            Event::DescribeProducers(partition, reply) => {
+                self.with_partition(partition, |o, _, _| drop(reply.send(o.producers())))
             }
-            Event::Forget(partition, waiter) => {
-                self.waits.remove(&waiter);
-                self.with(partition, |owned, _, _| owned.forget(waiter));
+            Event::CancelWait(partition, waiter) => {
+                self.waiters.remove(&waiter);
+                self.with_partition(partition, |local, _, _| local.cancel_wait(waiter));
             }
             Event::FollowerFetched {
                 partition,
                 follower,
                 fetch,
             } => {
-                self.with(partition, |owned, shared, waits| {
-                    owned.follower_fetched(shared, waits, follower, fetch)
+                self.with_partition(partition, |local, shared, waiters| {
+                    local.on_follower_fetch(shared, waiters, follower, fetch)
                 });
             }
-            Event::Fetched(part) => self.fetched(part),
-            Event::IsrAnswered(partition, answer) => {
-                self.with(partition, |owned, shared, waits| {
-                    owned.isr_answered(shared, waits, answer)
+            Event::Fetched(part) => self.on_fetched(part),
+            Event::AlterPartitionResponse(partition, response) => {
+                self.with_partition(partition, |local, shared, waiters| {
+                    local.on_alter_partition_response(shared, waiters, response)
                 });
             }
             Event::Metadata { actions, image, done } => {
-                let mut configs = LogConfigs::of(&image);
+                let mut configs = LogConfigs::new(&image);
                 for action in actions {
-                    self.act(action, &mut configs);
+                    self.apply_action(action, &mut configs);
                 }
                 done();
             }
@@ -207,88 +207,111 @@ impl Lane {
                 partition,
                 before,
                 reply,
-            } => self.with(partition, |owned, shared, waits| {
+            } => self.with_partition(partition, |local, shared, waiters| {
                 // Whoever asked may have gone.
-                let _ = reply.send(owned.delete_records(shared, waits, before));
+                let _ = reply.send(local.delete_records(shared, waiters, before));
             }),
-            Event::LowWatermark(partition, reply) => self.with(partition, |owned, _, _| {
-                let _ = reply.send(owned.low_watermark());
+            Event::LowWatermark(partition, reply) => self.with_partition(partition, |local, _, _| {
+                let _ = reply.send(local.low_watermark());
             }),
-            Event::Synced(partition, done) => self.with(partition, |o, s, w| o.synced(s, w, done)),
-            Event::Marks(reply) => drop(reply.send(self.of_each(Owned::marks))),
+            Event::Synced(partition, done) => {
+                self.with_partition(partition, |o, s, w| o.on_synced(s, w, done))
+            }
+            Event::CollectCheckpoints(reply) => {
+                drop(reply.send(self.collect_from_each(LocalPartition::checkpoint_offsets)))
+            }
             Event::DirectoryFailed(dir) => {
-                self.each(|owned, shared, waits| owned.directory_failed(dir, shared, waits));
+                self.for_each_partition(|local, shared, waiters| {
+                    local.on_directory_failed(dir, shared, waiters)
+                });
             }
-            Event::Retain => self.each(Owned::retain),
-            Event::Dirt(reply) => drop(reply.send(self.of_each(Owned::dirt))),
-            Event::Clean(partition, step) => self.with(partition, |o, s, w| o.clean(s, w, step)),
-            Event::Move(partition, step) => self.with(partition, |o, s, w| o.moved(s, w, *step)),
+            Event::ApplyRetention => self.for_each_partition(LocalPartition::apply_retention),
+            Event::CollectCleanable(reply) => {
+                drop(reply.send(self.collect_from_each(LocalPartition::cleanable_range)))
+            }
+            Event::Clean(partition, step) => self.with_partition(partition, |o, s, w| o.clean(s, w, step)),
+            Event::Move(partition, step) => {
+                self.with_partition(partition, |o, s, w| o.finish_move(s, w, *step))
+            }
             Event::Close(reply) => {
-                self.sync_and_answer();
-                let owned = self.owned.drain().map(|(_, owned)| owned);
-                let marks = closing::close_all(owned.collect(), &self.shared);
-                let _ = reply.send(marks);
-                return Life::Ends;
+                self.sync_and_respond();
+                let local = self.partitions.drain().map(|(_, local)| local);
+                let offsets = closing::close_all(local.collect(), &self.shared);
+                let _ = reply.send(offsets);
+                return LoopControl::Stop;
             }
         }
-        Life::GoesOn
+        LoopControl::Continue
     }
 
-    fn of_each<T>(&mut self, ask: impl Fn(&mut Owned, &Shared) -> Option<T>) -> Vec<T> {
-        let owned = self.owned.values_mut();
-        owned.filter_map(|owned| ask(owned, &self.shared)).collect()
+    fn collect_from_each<T>(
+        &mut self,
+        query: impl Fn(&mut LocalPartition, &LaneContext) -> Option<T>,
+    ) -> Vec<T> {
+        let local = self.partitions.values_mut();
+        local.filter_map(|local| query(local, &self.shared)).collect()
     }
 
-    fn with(&mut self, partition: PartitionId, act: impl FnOnce(&mut Owned, &Shared, &mut Waits)) {
-        if let Some(owned) = self.owned.get_mut(&partition) {
-            act(owned, &self.shared, &mut self.waits);
+    fn with_partition(
+        &mut self,
+        partition: PartitionId,
+        act: impl FnOnce(&mut LocalPartition, &LaneContext, &mut Waiters),
+    ) {
+        if let Some(local) = self.partitions.get_mut(&partition) {
+            act(local, &self.shared, &mut self.waiters);
         }
     }
 
-    fn each(&mut self, act: impl Fn(&mut Owned, &Shared, &mut Waits)) {
-        for owned in self.owned.values_mut() {
-            act(owned, &self.shared, &mut self.waits);
+    fn for_each_partition(&mut self, act: impl Fn(&mut LocalPartition, &LaneContext, &mut Waiters)) {
+        for local in self.partitions.values_mut() {
+            act(local, &self.shared, &mut self.waiters);
         }
     }
 
-    fn append(&mut self, partition: PartitionId, batch: &Batch, wish: Wish, ticket: (Arc<Ticket>, usize)) {
-        let Some(owned) = self.owned.get_mut(&partition) else {
-            ticket.0.report(ticket.1, PartState::Gone);
+    fn append(
+        &mut self,
+        partition: PartitionId,
+        batch: &Batch,
+        options: AppendOptions,
+        delayed: (Arc<DelayedProduce>, usize),
+    ) {
+        let Some(local) = self.partitions.get_mut(&partition) else {
+            delayed.0.report(delayed.1, AppendState::Gone);
             return;
         };
-        owned.append(&self.shared, &mut self.waits, batch, wish, ticket);
-        if owned.awaits_sync() && !self.unsynced.contains(&partition) {
+        local.append(&self.shared, &mut self.waiters, batch, options, delayed);
+        if local.awaits_sync() && !self.unsynced.contains(&partition) {
             self.unsynced.push(partition);
         }
     }
 
-    fn fetched(&mut self, part: FetchedPart) {
-        match self.owned.get_mut(&part.partition) {
-            Some(owned) => owned.fetched(&self.shared, &mut self.waits, part),
-            None => part.nobody_is_here(),
+    fn on_fetched(&mut self, part: FetchedData) {
+        match self.partitions.get_mut(&part.partition) {
+            Some(local) => local.on_fetched(&self.shared, &mut self.waiters, part),
+            None => part.discard(),
         }
     }
 
-    fn act(&mut self, action: ReplicaChange, configs: &mut LogConfigs<'_>) {
+    fn apply_action(&mut self, action: ReplicaChange, configs: &mut LogConfigs<'_>) {
         let partition = action.partition();
         match action {
             ReplicaChange::Delete(_) | ReplicaChange::Stop(_) => {
                 self.unopened.remove(&partition);
-                match self.owned.remove(&partition) {
-                    Some(owned) => owned.delete(&self.shared, &mut self.waits),
+                match self.partitions.remove(&partition) {
+                    Some(local) => local.delete(&self.shared, &mut self.waiters),
                     None => self.shared.partitions.remove(partition),
                 }
             }
             ReplicaChange::Create(assignment)
             | ReplicaChange::MakeLeader(assignment)
             | ReplicaChange::MakeFollower(assignment)
-            | ReplicaChange::Update(assignment) => match self.owned.get_mut(&partition) {
-                Some(owned) => owned.assigned(&self.shared, &mut self.waits, assignment, configs),
+            | ReplicaChange::Update(assignment) => match self.partitions.get_mut(&partition) {
+                Some(local) => local.apply_assignment(&self.shared, &mut self.waiters, assignment, configs),
                 None => self.open(assignment, configs),
             },
             ReplicaChange::Reconfigure(_) => match self.unopened.get_mut(&partition) {
-                Some((_, waiting_with)) => *waiting_with = Arc::clone(configs.image),
-                None => self.with(partition, |owned, shared, _| owned.configure(shared, configs)),
+                Some((_, pending_image)) => *pending_image = Arc::clone(configs.image),
+                None => self.with_partition(partition, |local, shared, _| local.configure(shared, configs)),
             },
         }
     }
@@ -296,31 +319,31 @@ impl Lane {
     fn open(&mut self, assignment: ReplicaAssignment, configs: &mut LogConfigs<'_>) {
         let partition = assignment.partition;
         self.unopened.remove(&partition);
-        match Owned::open(
+        match LocalPartition::open(
             &self.shared,
-            &mut self.waits,
+            &mut self.waiters,
             &self.handle,
             assignment.clone(),
             configs,
         ) {
-            Ok(owned) => {
-                self.owned.insert(partition, owned);
+            Ok(local) => {
+                self.partitions.insert(partition, local);
             }
-            Err(Unopened::NoRoom) => {
+            Err(OpenFailure::Retriable) => {
                 self.unopened
                     .insert(partition, (assignment, Arc::clone(configs.image)));
             }
-            Err(Unopened::ForGood) => {}
+            Err(OpenFailure::Permanent) => {}
         }
     }
 
     /// One sync for all that was appended meanwhile, then their answers.
-    fn sync_and_answer(&mut self) {
+    fn sync_and_respond(&mut self) {
         for partition in std::mem::take(&mut self.unsynced) {
-            if let Some(owned) = self.owned.get_mut(&partition) {
-                owned.sync_and_answer(&self.shared, &mut self.waits);
+            if let Some(local) = self.partitions.get_mut(&partition) {
+                local.sync_and_respond(&self.shared, &mut self.waiters);
                 // Something had run out: it is tried again.
-                if owned.awaits_sync() {
+                if local.awaits_sync() {
                     self.unsynced.push(partition);
                 }
             }
@@ -333,13 +356,13 @@ impl Lane {
             return;
         }
         self.next_tick = now.after(TICK);
-        for owned in self.owned.values_mut() {
-            owned.tick(&self.shared, &mut self.waits, now);
+        for local in self.partitions.values_mut() {
+            local.tick(&self.shared, &mut self.waiters, now);
         }
-        if self.open_again <= now && !self.unopened.is_empty() {
-            self.open_again = now.after(OPEN_AGAIN);
+        if self.retry_open_at <= now && !self.unopened.is_empty() {
+            self.retry_open_at = now.after(OPEN_RETRY_BACKOFF);
             for (assignment, image) in std::mem::take(&mut self.unopened).into_values() {
-                self.open(assignment, &mut LogConfigs::of(&image));
+                self.open(assignment, &mut LogConfigs::new(&image));
             }
         }
     }

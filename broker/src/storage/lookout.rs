@@ -14,64 +14,69 @@ use tokio::runtime::Handle;
 use crate::essential;
 
 /// Between two looks. Other connections wait twice that at most.
-const PAUSE: Duration = Duration::from_millis(10);
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// What the lookout sees.
 #[derive(Debug)]
-pub struct Lookout {
+pub struct StallWatchdog {
     /// For each lane, how often a write began or ended: odd during one.
-    steps: Box<[Steps]>,
-    is_asleep: AtomicBool,
+    counters: Box<[WriteCounter]>,
+    is_parked: AtomicBool,
     thread: OnceLock<Thread>,
 }
 
 /// Each in a line of the processor's cache of its own.
 #[derive(Debug, Default)]
 #[repr(align(64))]
-struct Steps(AtomicU64);
+struct WriteCounter(AtomicU64);
 
-impl Lookout {
+impl StallWatchdog {
     /// Looks after so many lanes, for the threads of this runtime.
     ///
     /// # Errors
     /// When the system gives no thread.
-    pub fn start(lanes: usize, network: Handle) -> std::io::Result<Arc<Lookout>> {
-        let lookout = Lookout::asleep(lanes);
-        let own = Arc::clone(&lookout);
-        essential::thread("lookout".to_owned(), "lookout", move || own.run(&network))?;
-        Ok(lookout)
+    pub fn start(lanes: usize, network: Handle) -> std::io::Result<Arc<StallWatchdog>> {
+        let watchdog = StallWatchdog::without_thread(lanes);
+        let this = Arc::clone(&watchdog);
+        essential::spawn_thread("lookout".to_owned(), "lookout", move || this.run(&network))?;
+        Ok(watchdog)
     }
 
     /// One without its thread.
-    pub(super) fn asleep(lanes: usize) -> Arc<Lookout> {
-        Arc::new(Lookout {
-            steps: (0..lanes).map(|_| Steps::default()).collect(),
-            is_asleep: AtomicBool::new(false),
+    pub(super) fn without_thread(lanes: usize) -> Arc<StallWatchdog> {
+        Arc::new(StallWatchdog {
+            counters: (0..lanes).map(|_| WriteCounter::default()).collect(),
+            is_parked: AtomicBool::new(false),
             thread: OnceLock::new(),
         })
     }
 
     /// Writes for this lane, under its eyes.
-    pub fn watching<T>(&self, lane: usize, write: impl FnOnce() -> T) -> T {
-        let steps = &self.steps[lane].0;
-        steps.fetch_add(1, SeqCst);
-        if self.is_asleep.load(SeqCst)
+    pub fn watch<T>(&self, lane: usize, write: impl FnOnce() -> T) -> T {
+        let counters = &self.counters[lane].0;
+        counters.fetch_add(1, SeqCst);
+        if self.is_parked.load(SeqCst)
             && let Some(thread) = self.thread.get()
         {
             thread.unpark();
         }
         let written = write();
-        steps.fetch_add(1, SeqCst);
+        counters.fetch_add(1, SeqCst);
         written
     }
 
     fn run(&self, network: &Handle) {
         self.thread.get_or_init(thread::current);
-        let look = || -> Vec<u64> { self.steps.iter().map(|steps| steps.0.load(SeqCst)).collect() };
-        let mut before = look();
+        let sample = || -> Vec<u64> {
+            self.counters
+                .iter()
+                .map(|counters| counters.0.load(SeqCst))
+                .collect()
+        };
+        let mut before = sample();
         loop {
-            thread::sleep(PAUSE);
-            let now = look();
+            thread::sleep(CHECK_INTERVAL);
+            let now = sample();
             if now
                 .iter()
                 .zip(&before)
@@ -81,13 +86,13 @@ impl Lookout {
                 drop(network.spawn(async {}));
             } else if now == before {
                 // Said first, looked at second: whoever begins from here on wakes it.
-                self.is_asleep.store(true, SeqCst);
-                while look() == now {
+                self.is_parked.store(true, SeqCst);
+                while sample() == now {
                     thread::park();
                 }
-                self.is_asleep.store(false, SeqCst);
+                self.is_parked.store(false, SeqCst);
             }
-            before = look();
+            before = sample();
         }
     }
 }
@@ -130,12 +135,12 @@ mod tests {
             .enable_io()
             .build()
             .unwrap();
-        let lookout = Lookout::start(1, runtime.handle().clone()).unwrap();
+        let watchdog = StallWatchdog::start(1, runtime.handle().clone()).unwrap();
         let ((stalls, is_stalled), (heals, is_healed)) = (channel(), channel::<()>());
-        let own = Arc::clone(&lookout);
+        let this = Arc::clone(&watchdog);
         let mut writer = served(&runtime, move |byte| {
             if byte == 1 {
-                own.watching(0, || stalls.send(()).map(|()| is_healed.recv()).unwrap())
+                this.watch(0, || stalls.send(()).map(|()| is_healed.recv()).unwrap())
                     .ok();
             }
         });
@@ -143,7 +148,7 @@ mod tests {
         echo(&mut writer);
         echo(&mut other);
         let is_parked = |worker| runtime.metrics().worker_park_unpark_count(worker) % 2 == 1;
-        while !(is_parked(0) && is_parked(1) && lookout.is_asleep.load(SeqCst)) {
+        while !(is_parked(0) && is_parked(1) && watchdog.is_parked.load(SeqCst)) {
             thread::yield_now();
         }
 

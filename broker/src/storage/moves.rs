@@ -13,23 +13,23 @@ use tokio::sync::{Notify, oneshot};
 use super::dirs::DirIndex;
 
 /// Wishes for replicas that are not here yet are remembered up to so many.
-const AWAITED_MAX: usize = 100_000;
+const DEFERRED_MAX: usize = 100_000;
 
 /// A move that was accepted.
 #[derive(Clone, Debug)]
-pub struct Move {
+pub struct LogMove {
     /// Where to.
     pub to: DirIndex,
     /// The future replica there.
-    pub copy: PartitionDir,
+    pub future_dir: PartitionDir,
     /// How far that has come.
     pub progress: CopyProgress,
 }
 
 /// The lane of a log is to go on in its copy. That comes back with whether it did: not where much is to be copied again.
-pub struct LastStep {
+pub struct FinishMove {
     /// Where to.
-    pub wish: Move,
+    pub log_move: LogMove,
     /// What is there so far.
     pub copy: FutureLog,
     /// Nothing comes where there is no such partition here.
@@ -38,7 +38,7 @@ pub struct LastStep {
 
 /// All moves.
 #[derive(Debug, Default)]
-pub struct Moves {
+pub struct LogMoves {
     state: Mutex<State>,
     /// There is something new to do.
     pub changed: Notify,
@@ -46,41 +46,41 @@ pub struct Moves {
 
 #[derive(Debug, Default)]
 struct State {
-    accepted: BTreeMap<PartitionId, Move>,
+    accepted: BTreeMap<PartitionId, LogMove>,
     /// Of replicas that a reassignment is about to bring.
-    awaited: BTreeMap<PartitionId, DirIndex>,
+    deferred: BTreeMap<PartitionId, DirIndex>,
     /// Copies that nobody wants any more.
     abandoned: Vec<(DirIndex, PathBuf)>,
 }
 
-impl Moves {
+impl LogMoves {
     /// What is wished for a log from now on, in the place of anything before.
-    pub fn wish(&self, partition: PartitionId, wish: Option<Move>) {
+    pub fn set(&self, partition: PartitionId, log_move: Option<LogMove>) {
         let mut state = self.state.lock();
-        state.awaited.remove(&partition);
-        let before = match wish {
-            Some(wish) => state.accepted.insert(partition, wish),
+        state.deferred.remove(&partition);
+        let before = match log_move {
+            Some(log_move) => state.accepted.insert(partition, log_move),
             None => state.accepted.remove(&partition),
         };
         state
             .abandoned
-            .extend(before.map(|before| (before.to, before.copy.path)));
+            .extend(before.map(|before| (before.to, before.future_dir.path)));
         self.changed.notify_one();
     }
 
     /// A replica is to lie there when it comes.
-    pub fn wish_for_later(&self, partition: PartitionId, to: DirIndex) {
+    pub fn defer(&self, partition: PartitionId, to: DirIndex) {
         let mut state = self.state.lock();
-        if state.awaited.len() < AWAITED_MAX {
-            state.awaited.insert(partition, to);
+        if state.deferred.len() < DEFERRED_MAX {
+            state.deferred.insert(partition, to);
         }
     }
 
     /// Takes out the wishes for later that `is_due`.
-    pub fn take_awaited(&self, is_due: impl Fn(PartitionId) -> bool) -> Vec<(PartitionId, DirIndex)> {
+    pub fn take_deferred(&self, is_due: impl Fn(PartitionId) -> bool) -> Vec<(PartitionId, DirIndex)> {
         self.state
             .lock()
-            .awaited
+            .deferred
             .extract_if(.., |id, _| is_due(*id))
             .collect()
     }
@@ -96,41 +96,47 @@ impl Moves {
     }
 
     /// All that are accepted and not over.
-    pub fn all(&self) -> BTreeMap<PartitionId, Move> {
+    pub fn all(&self) -> BTreeMap<PartitionId, LogMove> {
         self.state.lock().accepted.clone()
     }
 
     /// The one to be carried out next.
-    pub fn next(&self) -> Option<(PartitionId, Move)> {
+    pub fn first(&self) -> Option<(PartitionId, LogMove)> {
         let state = self.state.lock();
         state
             .accepted
             .first_key_value()
-            .map(|(id, wish)| (*id, wish.clone()))
+            .map(|(id, log_move)| (*id, log_move.clone()))
     }
 
     /// Where a log is on its way to.
     pub fn destination(&self, partition: PartitionId) -> Option<DirIndex> {
-        self.state.lock().accepted.get(&partition).map(|wish| wish.to)
+        self.state
+            .lock()
+            .accepted
+            .get(&partition)
+            .map(|log_move| log_move.to)
     }
 
     /// A move has come so far. Returns whether it is still wished for.
-    pub fn has_come(&self, partition: PartitionId, wish: &Move) -> bool {
+    pub fn update_progress(&self, partition: PartitionId, log_move: &LogMove) -> bool {
         let mut state = self.state.lock();
-        let held = state
+        let current = state
             .accepted
             .get_mut(&partition)
-            .filter(|held| held.copy == wish.copy);
-        held.map(|held| held.progress = wish.progress).is_some()
+            .filter(|current| current.future_dir == log_move.future_dir);
+        current
+            .map(|current| current.progress = log_move.progress)
+            .is_some()
     }
 
     /// A move is over, one way or the other.
-    pub fn ended(&self, partition: PartitionId, wish: &Move) {
+    pub fn finish(&self, partition: PartitionId, log_move: &LogMove) {
         let mut state = self.state.lock();
         if state
             .accepted
             .get(&partition)
-            .is_some_and(|held| held.copy == wish.copy)
+            .is_some_and(|current| current.future_dir == log_move.future_dir)
         {
             state.accepted.remove(&partition);
         }

@@ -26,57 +26,58 @@ use ids::Moment;
 use partition_log::{AppendInfo, Log, LogFault, ReadError};
 use tracing::{error, info};
 
-pub use self::effort::Effort;
-pub use self::lifetime::Unopened;
+pub use self::effort::AppendCost;
+pub use self::lifetime::OpenFailure;
 use super::dirs::DirIndex;
-use super::hosted::{Hosted, Seen};
-use super::shared::Shared;
-use super::ticket::Ticket;
-use super::told::Waits;
-use crate::replication::FetchOrder;
+use super::hosted::{PartitionHandle, ReplicaSnapshot};
+use super::shared::LaneContext;
+use super::ticket::DelayedProduce;
+use super::told::Waiters;
+use crate::replication::FetcherCommand;
 
 /// An append that is answered after a sync.
-struct Unanswered {
+struct UnsyncedAppend {
     appended: AppendInfo,
     acks: Acks,
-    ticket: (Arc<Ticket>, usize),
+    delayed_produce: (Arc<DelayedProduce>, usize),
 }
 
 /// One partition and its log.
-pub struct Owned {
+#[doc(alias = "Partition")]
+pub struct LocalPartition {
     replica: Replica,
     log: Log,
     dir: DirIndex,
     /// No recovery point above this one is written down, or on its way there.
-    noted: ids::Offset,
-    hosted: Arc<Hosted>,
-    unanswered: VecDeque<Unanswered>,
+    checkpointed_point: ids::Offset,
+    handle: Arc<PartitionHandle>,
+    unsynced_appends: VecDeque<UnsyncedAppend>,
     last_used: Moment,
     files_are_open: bool,
     /// When everything was durable, or on its way there, for the last time.
     synced_at: Moment,
     /// What is there must be durable before anything else is written, or told of.
-    owes_sync: bool,
+    needs_sync: bool,
     /// Since when what is there could not be made durable.
     not_synced_since: Option<Moment>,
     /// When a sync is tried again for which something had run out.
-    sync_again: Option<Moment>,
+    retry_sync_at: Option<Moment>,
     /// Up to here it was handed over to be synced when it fell idle.
-    put_away_at: ids::Offset,
+    idle_synced_to: ids::Offset,
     /// Where the oldest open transaction began when last looked at.
-    oldest_open: Option<ids::Offset>,
+    first_unstable_offset: Option<ids::Offset>,
 }
 
-impl Owned {
-    fn used(&mut self, shared: &Shared) {
+impl LocalPartition {
+    fn touch(&mut self, shared: &LaneContext) {
         self.last_used = shared.now();
         self.files_are_open = true;
     }
 
     /// Gives its files back.
-    fn put_away(&mut self, shared: &Shared, release: fn(&mut Log) -> Result<(), LogFault>) {
+    fn release_files(&mut self, shared: &LaneContext, release: fn(&mut Log) -> Result<(), LogFault>) {
         if let Err(fault) = release(&mut self.log) {
-            self.report(shared, "an idle log cannot be put away", &fault);
+            self.report_fault(shared, "an idle log cannot be put away", &fault);
         }
         self.files_are_open = false;
     }
@@ -91,7 +92,7 @@ impl Owned {
         }
     }
 
-    fn watermark(&self) -> HighWatermark {
+    fn high_watermark(&self) -> HighWatermark {
         match self.replica.role() {
             Role::Offline(_) => HighWatermark(self.log.bounds().high_watermark),
             Role::Leader(leading) => leading.log().high_watermark,
@@ -99,67 +100,70 @@ impl Owned {
         }
     }
 
-    fn carry_out(&mut self, shared: &Shared, waits: &mut Waits, effects: Vec<Effect>) {
+    fn apply_effects(&mut self, shared: &LaneContext, waiters: &mut Waiters, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
-                Effect::EpochStarted { leader_epoch, at } => {
-                    info!(partition = %self.hosted.name, %leader_epoch, log_end = at.0.0, "leading");
+                Effect::EpochStarted {
+                    leader_epoch,
+                    at: index,
+                } => {
+                    info!(partition = %self.handle.name, %leader_epoch, log_end = index.0.0, "leading");
                     self.log.assign_epoch_start(leader_epoch);
                 }
                 Effect::StartFetching {
                     leader, leader_epoch, ..
                 } => {
-                    let (partition, name) = (self.hosted.id, self.hosted.name.clone());
-                    let (log, watermark) = (self.local_log(), self.watermark());
-                    self.order(
+                    let (partition, name) = (self.handle.id, self.handle.name.clone());
+                    let (log, high_watermark) = (self.local_log(), self.high_watermark());
+                    self.send_to_fetcher(
                         shared,
-                        FetchOrder::Start {
+                        FetcherCommand::Start {
                             partition,
                             name,
                             leader,
                             leader_epoch,
                             log,
-                            watermark,
+                            high_watermark,
                         },
                     );
                 }
-                Effect::StopFetching => self.order(shared, FetchOrder::Stop(self.hosted.id)),
+                Effect::StopFetching => self.send_to_fetcher(shared, FetcherCommand::Stop(self.handle.id)),
                 Effect::HighWatermarkMoved { to } => {
-                    self.publish_watermark(to);
-                    self.hosted.waits.wake(WakeReason::HighWatermarkMoved);
+                    self.publish_high_watermark(to);
+                    self.handle.delayed_fetches.wake(WakeReason::HighWatermarkMoved);
                 }
                 Effect::LogStartMoved { to } => {
                     if let Err(error) = self.log.increment_log_start(to.0) {
-                        self.log_start_stays(shared, waits, &error);
+                        self.on_log_start_error(shared, waiters, &error);
                     }
                 }
                 Effect::ProposeIsr(proposal) => {
                     // The other end lives as long as the node.
                     let _ = shared.proposals.send(proposal);
                 }
-                Effect::IsrChanged { isr: in_sync } => {
-                    self.count_change(shared, in_sync.len());
+                Effect::IsrChanged { isr } => {
+                    self.record_isr_change(shared, isr.len());
                     self.publish_role();
-                    let members: Vec<i32> = in_sync.iter().map(|broker| broker.0).collect();
-                    info!(partition = %self.hosted.name, ?members, "in-sync set changed");
+                    let members: Vec<i32> = isr.iter().map(|broker| broker.0).collect();
+                    info!(partition = %self.handle.name, ?members, "in-sync set changed");
                 }
                 Effect::Completed { waiter, outcome } => {
-                    if let Some(told) = waits.remove(&waiter) {
-                        told.tell(outcome);
+                    if let Some(pending) = waiters.remove(&waiter) {
+                        pending.complete(outcome);
                     }
                 }
                 Effect::RoleChanged => {
                     self.publish_role();
-                    self.hosted.waits.wake(WakeReason::RoleChanged);
+                    self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
                 }
             }
         }
     }
 
     /// What was published last is the set before the change.
-    fn count_change(&self, shared: &Shared, members: usize) {
-        let before = self.hosted.seen.load().assignment.state.isr.len();
-        let counts = &shared.metrics.in_sync;
+    fn record_isr_change(&self, shared: &LaneContext, members: usize) {
+        let before = self.handle.snapshot.load().assignment.state.isr.len();
+        let counts = &shared.metrics.isr;
         match members.cmp(&before) {
             std::cmp::Ordering::Less => counts.shrinks.inc(),
             std::cmp::Ordering::Greater => counts.expands.inc(),
@@ -167,50 +171,62 @@ impl Owned {
         }
     }
 
-    fn order(&self, shared: &Shared, order: FetchOrder) {
+    fn send_to_fetcher(&self, shared: &LaneContext, command: FetcherCommand) {
         // The other end lives as long as the node.
-        let _ = shared.fetching.send(order);
+        let _ = shared.fetcher_commands.send(command);
     }
 
     fn publish_role(&self) {
-        let led = self.hosted.seen.load().led;
-        self.hosted.seen.store(Arc::new(Seen::of(&self.replica, led)));
+        let led = self.handle.snapshot.load().last_leader_epoch;
+        self.handle
+            .snapshot
+            .store(Arc::new(ReplicaSnapshot::new(&self.replica, led)));
     }
 
-    fn publish_watermark(&mut self, to: HighWatermark) {
-        let watermark = to.0;
-        let last_stable = self.log.last_stable_offset(watermark);
-        self.log.publish(watermark, last_stable);
+    fn publish_high_watermark(&mut self, to: HighWatermark) {
+        let high_watermark = to.0;
+        let last_stable = self.log.last_stable_offset(high_watermark);
+        self.log.publish(high_watermark, last_stable);
     }
 
     /// The disk would not do something. Where that fails the directory, the log serves nothing any more, and the heartbeat
     /// tells the controller.
-    fn faulted(&mut self, shared: &Shared, waits: &mut Waits, what: &'static str, fault: &LogFault) {
-        self.report(shared, what, fault);
+    fn handle_fault(
+        &mut self,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
+        operation: &'static str,
+        fault: &LogFault,
+    ) {
+        self.report_fault(shared, operation, fault);
         if fault.is_log_dir_failure() {
-            self.leave_service(shared, waits);
+            self.go_offline(shared, waiters);
         }
     }
 
-    fn report(&self, shared: &Shared, what: &'static str, fault: &LogFault) {
+    fn report_fault(&self, shared: &LaneContext, operation: &'static str, fault: &LogFault) {
         // Where the next topic of this name has taken it, the files went with the name, and the disk is well.
-        if shared.dirs.has_name(&self.hosted.name, self.hosted.id.topic) {
-            shared.dirs.report(self.dir, what, &self.hosted.name, fault);
+        if shared.dirs.owns_name(&self.handle.name, self.handle.id.topic) {
+            shared
+                .dirs
+                .report_fault(self.dir, operation, &self.handle.name, fault);
         }
     }
 
-    fn log_start_stays(&mut self, shared: &Shared, waits: &mut Waits, error: &ReadError) {
-        let what = "the log start cannot be raised";
+    fn on_log_start_error(&mut self, shared: &LaneContext, waiters: &mut Waiters, error: &ReadError) {
+        let operation = "the log start cannot be raised";
         match error {
-            ReadError::Fault(fault) => self.faulted(shared, waits, what, fault),
-            ReadError::OffsetOutOfRange { .. } => error!(partition = %self.hosted.name, %error, what),
+            ReadError::Fault(fault) => self.handle_fault(shared, waiters, operation, fault),
+            ReadError::OffsetOutOfRange { .. } => {
+                error!(partition = %self.handle.name, %error, what = operation)
+            }
         }
     }
 
-    fn leave_service(&mut self, shared: &Shared, waits: &mut Waits) {
-        self.give_up_answers(shared, waits);
+    fn go_offline(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
+        self.fail_unsynced_appends(shared, waiters);
         let effects = self.replica.on_log_failed();
-        self.carry_out(shared, waits, effects);
+        self.apply_effects(shared, waiters, effects);
         self.publish_role();
     }
 

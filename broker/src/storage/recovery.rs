@@ -8,7 +8,7 @@ use host::WallMs;
 use tracing::info;
 
 /// Time between two lines of the log.
-const SAID_EVERY_MS: i64 = 2_000;
+const LOG_INTERVAL_MS: i64 = 2_000;
 
 /// Counts the logs that are recovered at a start.
 #[derive(Debug)]
@@ -16,24 +16,24 @@ pub struct RecoveryProgress {
     total: usize,
     done: AtomicUsize,
     bytes: AtomicU64,
-    begun_ms: AtomicI64,
-    said_ms: AtomicI64,
+    started_ms: AtomicI64,
+    logged_ms: AtomicI64,
 }
 
 impl RecoveryProgress {
     /// So many logs are to be recovered.
-    pub fn of(total: usize) -> RecoveryProgress {
+    pub fn new(total: usize) -> RecoveryProgress {
         RecoveryProgress {
             total,
             done: AtomicUsize::new(0),
             bytes: AtomicU64::new(0),
-            begun_ms: AtomicI64::new(0),
-            said_ms: AtomicI64::new(0),
+            started_ms: AtomicI64::new(0),
+            logged_ms: AtomicI64::new(0),
         }
     }
 
     /// How many are left.
-    pub fn left(&self) -> usize {
+    pub fn remaining(&self) -> usize {
         self.total.saturating_sub(self.done.load(Ordering::Relaxed))
     }
 
@@ -43,30 +43,30 @@ impl RecoveryProgress {
     }
 
     /// The first log is about to be opened.
-    pub fn begins(&self, now: WallMs) {
+    pub fn start(&self, now: WallMs) {
         let unset = self
-            .begun_ms
+            .started_ms
             .compare_exchange(0, now.0, Ordering::Relaxed, Ordering::Relaxed);
         if unset.is_ok() {
-            self.said_ms.store(now.0, Ordering::Relaxed);
+            self.logged_ms.store(now.0, Ordering::Relaxed);
             info!(logs = self.total, "recovering logs that were not closed in order");
         }
     }
 
     /// One more is recovered; so many bytes of it were looked at.
-    pub fn recovered(&self, bytes: u64, now: WallMs) {
+    pub fn record_recovered(&self, bytes: u64, now: WallMs) {
         let done = self.done.fetch_add(1, Ordering::Relaxed) + 1;
         let bytes = self.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        let said = self.said_ms.load(Ordering::Relaxed);
-        let is_due = SAID_EVERY_MS <= now.0 - said || done == self.total;
+        let logged = self.logged_ms.load(Ordering::Relaxed);
+        let is_due = LOG_INTERVAL_MS <= now.0 - logged || done == self.total;
         // One of those that find it due says it.
-        let is_mine = self
-            .said_ms
-            .compare_exchange(said, now.0, Ordering::Relaxed, Ordering::Relaxed);
-        if !is_due || is_mine.is_err() {
+        let claimed = self
+            .logged_ms
+            .compare_exchange(logged, now.0, Ordering::Relaxed, Ordering::Relaxed);
+        if !is_due || claimed.is_err() {
             return;
         }
-        let took_ms = (now.0 - self.begun_ms.load(Ordering::Relaxed)).max(1);
+        let took_ms = (now.0 - self.started_ms.load(Ordering::Relaxed)).max(1);
         let left_ms = self.time_left_ms(done, took_ms);
         let mib_per_s = (bytes.saturating_mul(1_000) / took_ms.unsigned_abs()) >> 20;
         let (of, mib) = (self.total, bytes >> 20);
@@ -89,12 +89,12 @@ mod tests {
 
     #[test]
     fn what_is_left_takes_as_long_as_what_is_done() {
-        let progress = RecoveryProgress::of(10);
-        progress.begins(WallMs(1_000));
-        for at in [1_100, 1_200, 1_300] {
-            progress.recovered(1 << 20, WallMs(at));
+        let progress = RecoveryProgress::new(10);
+        progress.start(WallMs(1_000));
+        for index in [1_100, 1_200, 1_300] {
+            progress.record_recovered(1 << 20, WallMs(index));
         }
-        assert_eq!((progress.left(), progress.total()), (7, 10));
+        assert_eq!((progress.remaining(), progress.total()), (7, 10));
         assert_eq!(progress.time_left_ms(3, 300), 700);
     }
 }

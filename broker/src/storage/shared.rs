@@ -18,17 +18,17 @@ use metadata::record::ConfigResource;
 use partition_log::LogConfig;
 use tokio::sync::mpsc::UnboundedSender;
 
-use super::dirs::{DirIndex, Dirs};
-use super::hosted::Partitions;
-use super::lookout::Lookout;
+use super::dirs::{DirIndex, LogDirs};
+use super::hosted::PartitionRegistry;
+use super::lookout::StallWatchdog;
 use super::settings;
 use super::sync::SyncThreads;
 use crate::metrics::BrokerMetrics;
-use crate::replication::FetchOrder;
+use crate::replication::FetcherCommand;
 
 /// Files that are to be removed after a while.
 #[derive(Debug)]
-pub enum Doomed {
+pub enum PendingDeletion {
     /// A partition's renamed directory.
     Partition(DirIndex, PathBuf),
     /// Renamed files of a segment.
@@ -36,17 +36,17 @@ pub enum Doomed {
 }
 
 /// What all lanes share.
-pub struct Shared {
+pub struct LaneContext {
     /// This broker.
-    pub me: BrokerId,
+    pub broker_id: BrokerId,
     /// Its file.
     pub config: Arc<NodeConfig>,
     /// Its clocks.
     pub clock: Arc<dyn Clock>,
     /// Its directories.
-    pub dirs: Arc<Dirs>,
+    pub dirs: Arc<LogDirs>,
     /// What readers see.
-    pub partitions: Arc<Partitions>,
+    pub partitions: Arc<PartitionRegistry>,
     /// What is counted.
     pub metrics: Arc<BrokerMetrics>,
     /// `replica.lag.time.max.ms`.
@@ -54,18 +54,18 @@ pub struct Shared {
     /// Threads that sync.
     pub syncs: SyncThreads,
     /// Watches what threads of the network write.
-    pub lookout: Arc<Lookout>,
+    pub watchdog: Arc<StallWatchdog>,
     /// Where proposals for in-sync sets go.
     pub proposals: UnboundedSender<IsrProposal>,
     /// Where the wish to fetch goes.
-    pub fetching: UnboundedSender<FetchOrder>,
+    pub fetcher_commands: UnboundedSender<FetcherCommand>,
     /// Where files go that are to be removed, with the time until then.
-    pub doomed: UnboundedSender<(Duration, Doomed)>,
+    pub pending_deletions: UnboundedSender<(Duration, PendingDeletion)>,
     /// Names waits.
     pub next_waiter: AtomicU64,
 }
 
-impl Shared {
+impl LaneContext {
     /// The time on the core's clock.
     pub fn now(&self) -> Moment {
         self.clock.now()
@@ -77,28 +77,28 @@ impl Shared {
     }
 
     /// A name for a wait that no other has.
-    pub fn waiter(&self) -> WaiterId {
+    pub fn new_waiter_id(&self) -> WaiterId {
         WaiterId(self.next_waiter.fetch_add(1, Ordering::Relaxed))
     }
 
     /// Has files removed after `delay` (`file.delete.delay.ms`).
-    pub fn remove_later(&self, delay: Duration, doomed: Doomed) {
+    pub fn remove_later(&self, delay: Duration, deletion: PendingDeletion) {
         // Whoever removes them lives as long as the node.
-        let _ = self.doomed.send((delay, doomed));
+        let _ = self.pending_deletions.send((delay, deletion));
     }
 
     /// What holds for a topic on this broker.
     pub fn topic_settings(&self, image: &Image, partition: PartitionId) -> TopicSettings {
-        let given = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
+        let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
         let name = image.topics.get(&partition.topic).map(|topic| topic.name.clone());
-        let topic = name.and_then(|name| given(ConfigResource::Topic(name)));
-        let (own, cluster) = (
-            given(ConfigResource::Broker(self.me)),
-            given(ConfigResource::ClusterDefault),
+        let topic = name.and_then(|name| overrides(ConfigResource::Topic(name)));
+        let (broker_config, cluster) = (
+            overrides(ConfigResource::Broker(self.broker_id)),
+            overrides(ConfigResource::ClusterDefault),
         );
         let layers = ConfigLayers {
             topic: &topic as &dyn ConfigLayer,
-            node_dynamic: &own,
+            node_dynamic: &broker_config,
             cluster: &cluster,
             node: &self.config,
         };
@@ -107,12 +107,18 @@ impl Shared {
 
     /// What holds for a topic's log on this broker.
     fn log_config(&self, image: &Image, partition: PartitionId) -> LogConfig {
-        let given = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
-        let (own, cluster) = (
-            given(ConfigResource::Broker(self.me)),
-            given(ConfigResource::ClusterDefault),
+        let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
+        let (broker_config, cluster) = (
+            overrides(ConfigResource::Broker(self.broker_id)),
+            overrides(ConfigResource::ClusterDefault),
         );
-        let expiration = broker_value("producer.id.expiration.ms", &self.config, &own, &cluster).integer();
+        let expiration = broker_value(
+            "producer.id.expiration.ms",
+            &self.config,
+            &broker_config,
+            &cluster,
+        )
+        .integer();
         let expiration = expiration.and_then(|millis| u64::try_from(millis).ok());
         let expiration = Duration::from_millis(expiration.expect("the tables keep it positive"));
         settings::log_config(&self.topic_settings(image, partition), expiration)
@@ -123,26 +129,26 @@ impl Shared {
 pub struct LogConfigs<'a> {
     /// The image.
     pub image: &'a Arc<Image>,
-    known: HashMap<TopicId, LogConfig>,
+    cache: HashMap<TopicId, LogConfig>,
 }
 
 impl<'a> LogConfigs<'a> {
     /// None is known yet.
-    pub fn of(image: &'a Arc<Image>) -> LogConfigs<'a> {
-        let known = HashMap::new();
-        LogConfigs { image, known }
+    pub fn new(image: &'a Arc<Image>) -> LogConfigs<'a> {
+        let cache = HashMap::new();
+        LogConfigs { image, cache }
     }
 
     /// That of this partition's log.
-    pub fn get(&mut self, shared: &Shared, partition: PartitionId) -> LogConfig {
-        let known = self.known.entry(partition.topic);
-        known
+    pub fn get(&mut self, shared: &LaneContext, partition: PartitionId) -> LogConfig {
+        let cache = self.cache.entry(partition.topic);
+        cache
             .or_insert_with(|| shared.log_config(self.image, partition))
             .clone()
     }
 }
 
 /// This broker's own `min.insync.replicas`, where no other says anything.
-pub fn configured_min_in_sync(config: &NodeConfig) -> MinIsr {
+pub fn configured_min_isr(config: &NodeConfig) -> MinIsr {
     MinIsr(usize::try_from(config.integer("min.insync.replicas")).unwrap_or(1))
 }

@@ -15,7 +15,7 @@ use crate::essential;
 use crate::metrics::BrokerMetrics;
 
 /// A log to be synced, and whom to tell.
-pub struct Sync {
+pub struct SyncRequest {
     /// Which log.
     pub partition: PartitionId,
     /// What to do.
@@ -25,7 +25,7 @@ pub struct Sync {
 }
 
 enum Job {
-    Sync(Box<Sync>),
+    Sync(Box<SyncRequest>),
     Writeback(Writeback),
 }
 
@@ -34,11 +34,11 @@ enum Job {
 pub struct SyncThreads {
     senders: Vec<Sender<Job>>,
     /// Logs that are handed over and not synced yet.
-    waiting: Arc<AtomicUsize>,
+    queued: Arc<AtomicUsize>,
 }
 
 /// With more logs than this waiting, none is handed over that nobody needs synced: it would keep its files open.
-const WAITING_FEW: usize = 32;
+const IDLE_SYNC_QUEUE_MAX: usize = 32;
 
 impl SyncThreads {
     /// Starts one thread for each directory.
@@ -46,61 +46,61 @@ impl SyncThreads {
     /// # Errors
     /// When the system gives no thread.
     pub fn start(dirs: usize, metrics: &Arc<BrokerMetrics>) -> std::io::Result<SyncThreads> {
-        let waiting = Arc::new(AtomicUsize::new(0));
+        let queued = Arc::new(AtomicUsize::new(0));
         let senders = (0..dirs).map(|index| {
             let (sender, jobs) = std::sync::mpsc::channel();
-            let (metrics, waiting) = (Arc::clone(metrics), Arc::clone(&waiting));
-            essential::thread(format!("sync-{index}"), "sync", move || {
-                run(&jobs, &metrics, &waiting);
+            let (metrics, queued) = (Arc::clone(metrics), Arc::clone(&queued));
+            essential::spawn_thread(format!("sync-{index}"), "sync", move || {
+                run(&jobs, &metrics, &queued);
             })?;
             std::io::Result::Ok(sender)
         });
         Ok(SyncThreads {
             senders: senders.collect::<Result<_, _>>()?,
-            waiting,
+            queued,
         })
     }
 
     /// None, for a test in which nothing is synced in the background.
     #[cfg(test)]
-    pub fn asleep(dirs: usize) -> SyncThreads {
+    pub fn without_threads(dirs: usize) -> SyncThreads {
         let senders = (0..dirs).map(|_| std::sync::mpsc::channel().0);
         SyncThreads {
             senders: senders.collect(),
-            waiting: Arc::default(),
+            queued: Arc::default(),
         }
     }
 
     /// Whether a log may be handed over that could as well wait.
-    pub fn have_time(&self) -> bool {
-        self.waiting.load(Ordering::Relaxed) < WAITING_FEW
+    pub fn has_capacity(&self) -> bool {
+        self.queued.load(Ordering::Relaxed) < IDLE_SYNC_QUEUE_MAX
     }
 
     /// Hands a log over.
-    pub fn sync(&self, dir: DirIndex, sync: Sync) {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
+    pub fn sync(&self, dir: DirIndex, sync: SyncRequest) {
+        self.queued.fetch_add(1, Ordering::Relaxed);
         // The threads end with the process.
         let _ = self.senders[dir.0].send(Job::Sync(Box::new(sync)));
     }
 
     /// Hands a piece of one over.
-    pub fn write_back(&self, dir: DirIndex, piece: Writeback) {
+    pub fn write_back(&self, dir: DirIndex, chunk: Writeback) {
         // The threads end with the process.
-        let _ = self.senders[dir.0].send(Job::Writeback(piece));
+        let _ = self.senders[dir.0].send(Job::Writeback(chunk));
     }
 }
 
-fn run(jobs: &Receiver<Job>, metrics: &BrokerMetrics, waiting: &AtomicUsize) {
+fn run(jobs: &Receiver<Job>, metrics: &BrokerMetrics, queued: &AtomicUsize) {
     for job in jobs {
-        let Sync { partition, job, lane } = match job {
+        let SyncRequest { partition, job, lane } = match job {
             Job::Sync(sync) => *sync,
-            Job::Writeback(piece) => {
-                piece.start();
+            Job::Writeback(chunk) => {
+                chunk.start();
                 continue;
             }
         };
-        let done = carry_out(&job, metrics);
-        waiting.fetch_sub(1, Ordering::Relaxed);
+        let done = run_sync(&job, metrics);
+        queued.fetch_sub(1, Ordering::Relaxed);
         lane.send(Event::Synced(partition, done));
     }
 }
@@ -109,9 +109,9 @@ fn run(jobs: &Receiver<Job>, metrics: &BrokerMetrics, waiting: &AtomicUsize) {
 ///
 /// # Errors
 /// Why it is not.
-pub fn carry_out(job: &SyncJob, metrics: &BrokerMetrics) -> Result<SyncReceipt, LogFault> {
-    let begun = metrics.clock.now();
+pub fn run_sync(job: &SyncJob, metrics: &BrokerMetrics) -> Result<SyncReceipt, LogFault> {
+    let started = metrics.clock.now();
     let synced = job.run()?;
-    metrics.syncs.record(metrics.clock.now().since(begun));
+    metrics.syncs.record(metrics.clock.now().since(started));
     Ok(synced)
 }

@@ -26,13 +26,13 @@ use tokio::sync::oneshot;
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
 
-use super::dirs::{DirIndex, Dirs, Marks};
+use super::dirs::{CheckpointOffsets, DirIndex, LogDirs};
 use super::event::{Event, LaneHandle};
-use super::follower::{FetchedPart, Work};
-use super::hosted::Partitions;
+use super::follower::{FetchedData, FollowerOp};
+use super::hosted::PartitionRegistry;
 use super::lane;
-use super::lookout::Lookout;
-use super::shared::Shared;
+use super::lookout::StallWatchdog;
+use super::shared::LaneContext;
 use super::sync::SyncThreads;
 use crate::metrics::BrokerMetrics;
 
@@ -45,14 +45,14 @@ pub(super) const EPOCH: LeaderEpoch = LeaderEpoch(3);
 /// Broker 1, which follows broker 2, on a disk in memory.
 pub(super) struct Follower {
     pub(super) disk: SimDisk,
-    pub(super) dirs: Arc<Dirs>,
-    pub(super) partitions: Arc<Partitions>,
+    pub(super) dirs: Arc<LogDirs>,
+    pub(super) partitions: Arc<PartitionRegistry>,
     pub(super) lane: LaneHandle,
-    _ends: Box<dyn std::any::Any>,
+    _receivers: Box<dyn std::any::Any>,
 }
 
 /// What broker 1 leaves when it ends in order.
-pub(super) fn clean_stop() -> CleanShutdownMarker {
+pub(super) fn clean_shutdown_marker() -> CleanShutdownMarker {
     CleanShutdownMarker {
         epoch: BrokerEpoch(7),
         unserved: vec![IncarnationId(Uuid(70))],
@@ -66,14 +66,14 @@ pub(super) fn host_on(disk: &SimDisk) -> LogHost {
     }
 }
 
-pub(super) fn dirs_on(disk: &SimDisk) -> Dirs {
+pub(super) fn dirs_on(disk: &SimDisk) -> LogDirs {
     let owner = DirOwner {
         cluster_id: "a cluster".to_owned(),
         node_id: 1,
     };
     let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
     let locked = crate::storage::dirs::lock(host_on(disk), &[PathBuf::from("/logs")]).unwrap();
-    Dirs::open(locked, clock, &owner).unwrap()
+    LogDirs::open(locked, clock, &owner).unwrap()
 }
 
 pub(super) fn name() -> TopicPartition {
@@ -118,30 +118,30 @@ pub(super) fn image(flush_messages: &str) -> Arc<Image> {
 
 impl Follower {
     pub(super) fn new() -> Follower {
-        let follower = Follower::on(SimDisk::new());
-        follower.told(&image("1"), ReplicaChange::Create);
+        let follower = Follower::with_disk(SimDisk::new());
+        follower.apply_metadata(&image("1"), ReplicaChange::Create);
         follower
     }
 
     /// A process that starts on this disk.
-    pub(super) fn on(disk: SimDisk) -> Follower {
+    pub(super) fn with_disk(disk: SimDisk) -> Follower {
         let dirs = Arc::new(dirs_on(&disk));
-        let ((proposals, a), (fetching, b), (doomed, c)) =
+        let ((proposals, a), (fetching, b), (deletion, c)) =
             (unbounded_channel(), unbounded_channel(), unbounded_channel());
-        let partitions = Arc::new(Partitions::default());
-        let shared = Arc::new(Shared {
-            me: BrokerId(1),
+        let partitions = Arc::new(PartitionRegistry::default());
+        let shared = Arc::new(LaneContext {
+            broker_id: BrokerId(1),
             config: Arc::new(NodeConfig::with_defaults(Role::Broker, NodeId(1))),
             clock: Arc::new(SimClock::new(WallMs(1_000_000))),
             dirs: Arc::clone(&dirs),
             partitions: Arc::clone(&partitions),
             metrics: BrokerMetrics::new(Arc::new(SimClock::new(WallMs(1_000_000)))),
             lag_max: Duration::from_secs(30),
-            syncs: SyncThreads::asleep(1),
-            lookout: Lookout::asleep(1),
+            syncs: SyncThreads::without_threads(1),
+            watchdog: StallWatchdog::without_thread(1),
             proposals,
-            fetching,
-            doomed,
+            fetcher_commands: fetching,
+            pending_deletions: deletion,
             next_waiter: AtomicU64::new(0),
         });
         let lane = lane::start(1, &shared).unwrap().remove(0);
@@ -150,12 +150,12 @@ impl Follower {
             dirs,
             partitions,
             lane,
-            _ends: Box::new((a, b, c)),
+            _receivers: Box::new((a, b, c)),
         }
     }
 
     /// Closes the logs and ends the lane; what is to be written into the checkpoints then.
-    pub(super) fn close(&self) -> Vec<Marks> {
+    pub(super) fn close(&self) -> Vec<CheckpointOffsets> {
         let (reply, closed) = oneshot::channel();
         self.lane.send(Event::Close(reply));
         closed.blocking_recv().unwrap()
@@ -168,9 +168,9 @@ impl Follower {
 
     /// What readers get to see of the partition, when everything that was sent is done.
     pub(super) fn serving(&self) -> Option<ServingState> {
-        let _ = self.marks();
-        let hosted = self.partitions.get(ORDERS)?;
-        Some(hosted.seen.load().view.serving)
+        let _ = self.checkpoint_offsets();
+        let handle = self.partitions.get(ORDERS)?;
+        Some(handle.snapshot.load().view.serving)
     }
 
     /// The disk once the process is gone. It leaves no checkpoint and no mark of a clean end.
@@ -181,7 +181,7 @@ impl Follower {
         self.disk
     }
 
-    pub(super) fn told(&self, image: &Arc<Image>, action: fn(ReplicaAssignment) -> ReplicaChange) {
+    pub(super) fn apply_metadata(&self, image: &Arc<Image>, action: fn(ReplicaAssignment) -> ReplicaChange) {
         let assignment = ReplicaAssignment::from_image(image, ORDERS, BrokerId(1), MinIsr(1)).unwrap();
         let (done, is_done) = oneshot::channel();
         self.lane.send(Event::Metadata {
@@ -192,19 +192,19 @@ impl Follower {
         is_done.blocking_recv().unwrap();
     }
 
-    pub(super) fn work(&self, work: Work) -> LocalLog {
-        match self.try_work(work) {
+    pub(super) fn apply(&self, op: FollowerOp) -> LocalLog {
+        match self.try_apply(op) {
             LogWriteOutcome::Done(log) => log,
             other => panic!("{other:?}"),
         }
     }
 
-    pub(super) fn try_work(&self, work: Work) -> LogWriteOutcome {
+    pub(super) fn try_apply(&self, op: FollowerOp) -> LogWriteOutcome {
         let (done, outcome) = oneshot::channel();
-        self.lane.bring(Event::Fetched(FetchedPart {
+        self.lane.send_or_run_inline(Event::Fetched(FetchedData {
             partition: ORDERS,
             leader_epoch: EPOCH,
-            work,
+            op,
             done,
         }));
         outcome.blocking_recv().unwrap()
@@ -214,19 +214,19 @@ impl Follower {
     pub(super) fn append(&self, from: i64, batches: i64, value: u8) {
         for n in 0..batches {
             let base = from + 3 * n;
-            self.work(Work::Append {
+            self.apply(FollowerOp::Append {
                 from: Offset(base),
                 batches: batch(base, value),
-                watermark: HighWatermark(Offset(0)),
+                high_watermark: HighWatermark(Offset(0)),
                 log_start: LogStart(Offset(0)),
             });
         }
     }
 
-    pub(super) fn marks(&self) -> Vec<Marks> {
-        let (reply, marks) = oneshot::channel();
-        self.lane.send(Event::Marks(reply));
-        marks.blocking_recv().unwrap()
+    pub(super) fn checkpoint_offsets(&self) -> Vec<CheckpointOffsets> {
+        let (reply, offsets) = oneshot::channel();
+        self.lane.send(Event::CollectCheckpoints(reply));
+        offsets.blocking_recv().unwrap()
     }
 
     /// The checkpoint on the disk says no more than this, whatever the process takes it to say.
@@ -236,7 +236,7 @@ impl Follower {
         copy.create_dir_all(Path::new("/logs")).unwrap();
         let bytes = self.disk.read_file(checkpoint, 1_000_000).unwrap();
         host::replace_file(&copy, checkpoint, &bytes).unwrap();
-        let point = dirs_on(&copy).written_recovery_point(&name(), DirIndex(0));
+        let point = dirs_on(&copy).checkpointed_recovery_point(&name(), DirIndex(0));
         assert!(point.0 <= end, "{point:?}, synced before {end}");
     }
 

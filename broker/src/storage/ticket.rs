@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 
 /// What became of one partition's batch.
 #[derive(Debug)]
-pub enum PartState {
+pub enum AppendState {
     /// Not appended and not refused yet.
     Queued,
     /// Appended; waits for the in-sync replicas.
@@ -30,7 +30,7 @@ pub enum PartState {
         outcome: WaitOutcome,
     },
     /// The replica does not take batches.
-    NotAdmitted {
+    Rejected {
         /// Why.
         refusal: ProduceRefusal,
         /// First readable offset, where there is a log.
@@ -47,141 +47,144 @@ pub enum PartState {
     Gone,
 }
 
-impl PartState {
-    fn is_decided(&self) -> bool {
-        !matches!(self, PartState::Queued | PartState::Waiting { .. })
+impl AppendState {
+    fn is_complete(&self) -> bool {
+        !matches!(self, AppendState::Queued | AppendState::Waiting { .. })
     }
 }
 
 #[derive(Debug)]
-struct Parts {
-    states: Vec<(PartitionId, PartState)>,
+struct Inner {
+    states: Vec<(PartitionId, AppendState)>,
     /// Neither appended nor refused.
     queued: usize,
     /// Queued, or waiting for the in-sync replicas.
-    undecided: usize,
+    incomplete: usize,
     /// How long lanes were at its batches, all together.
-    writing: Duration,
+    write_time: Duration,
 }
 
 /// One Produce request at work.
 #[derive(Debug)]
-pub struct Ticket {
-    parts: Mutex<Parts>,
+pub struct DelayedProduce {
+    inner: Mutex<Inner>,
     appended: Notify,
-    decided: Notify,
+    completion: Notify,
 }
 
-impl Ticket {
+impl DelayedProduce {
     /// A request with a batch for each of these partitions; the place in the list names it from now on.
-    pub fn new(partitions: Vec<PartitionId>) -> Ticket {
+    pub fn new(partitions: Vec<PartitionId>) -> DelayedProduce {
         let states: Vec<_> = partitions
             .into_iter()
-            .map(|partition| (partition, PartState::Queued))
+            .map(|partition| (partition, AppendState::Queued))
             .collect();
-        let parts = Parts {
+        let inner = Inner {
             queued: states.len(),
-            undecided: states.len(),
-            writing: Duration::ZERO,
+            incomplete: states.len(),
+            write_time: Duration::ZERO,
             states,
         };
-        Ticket {
-            parts: Mutex::new(parts),
+        DelayedProduce {
+            inner: Mutex::new(inner),
             appended: Notify::new(),
-            decided: Notify::new(),
+            completion: Notify::new(),
         }
     }
 
     /// A lane reports on the partition at `place`.
-    pub fn report(&self, place: usize, state: PartState) {
-        let mut parts = self.parts.lock();
-        let Parts {
+    pub fn report(&self, index: usize, state: AppendState) {
+        let mut inner = self.inner.lock();
+        let Inner {
             states,
             queued,
-            undecided,
+            incomplete,
             ..
-        } = &mut *parts;
-        let Some((_, held)) = states.get_mut(place).filter(|(_, held)| !held.is_decided()) else {
+        } = &mut *inner;
+        let Some((_, current)) = states
+            .get_mut(index)
+            .filter(|(_, current)| !current.is_complete())
+        else {
             return;
         };
-        if matches!(held, PartState::Queued) {
+        if matches!(current, AppendState::Queued) {
             *queued -= 1;
         }
-        if state.is_decided() {
-            *undecided -= 1;
+        if state.is_complete() {
+            *incomplete -= 1;
         }
-        *held = state;
+        *current = state;
         if *queued == 0 {
             self.appended.notify_one();
         }
-        if *undecided == 0 {
-            self.decided.notify_one();
+        if *incomplete == 0 {
+            self.completion.notify_one();
         }
     }
 
     /// The wait of the partition at `place` is over.
-    pub fn completed(&self, place: usize, outcome: WaitOutcome) {
-        let appended = match self.parts.lock().states.get(place) {
-            Some((_, PartState::Waiting { appended, .. })) => *appended,
+    pub fn complete_wait(&self, index: usize, outcome: WaitOutcome) {
+        let appended = match self.inner.lock().states.get(index) {
+            Some((_, AppendState::Waiting { appended, .. })) => *appended,
             _ => return,
         };
-        self.report(place, PartState::Appended { appended, outcome });
+        self.report(index, AppendState::Appended { appended, outcome });
     }
 
     /// A lane took so long to check, write or sync one of its batches.
-    pub fn wrote_for(&self, time: Duration) {
-        self.parts.lock().writing += time;
+    pub fn add_write_time(&self, time: Duration) {
+        self.inner.lock().write_time += time;
     }
 
     /// All of that together.
-    pub fn writing(&self) -> Duration {
-        self.parts.lock().writing
+    pub fn write_time(&self) -> Duration {
+        self.inner.lock().write_time
     }
 
     /// Whether everything is appended or refused.
     pub fn is_appended(&self) -> bool {
-        self.parts.lock().queued == 0
+        self.inner.lock().queued == 0
     }
 
     /// Whether everything is decided.
-    pub fn is_decided(&self) -> bool {
-        self.parts.lock().undecided == 0
+    pub fn is_complete(&self) -> bool {
+        self.inner.lock().incomplete == 0
     }
 
     /// Waits until everything is appended or refused.
     pub async fn appended(&self) {
-        until(&self.appended, || self.is_appended()).await;
+        wait_until(&self.appended, || self.is_appended()).await;
     }
 
     /// Waits until everything is decided.
-    pub async fn decided(&self) {
-        until(&self.decided, || self.is_decided()).await;
+    pub async fn completion(&self) {
+        wait_until(&self.completion, || self.is_complete()).await;
     }
 
     /// The time is over: what still waits is timed out. Returns the waits that are to be forgotten.
     pub fn expire(&self) -> Vec<(PartitionId, WaiterId)> {
-        let mut parts = self.parts.lock();
-        let Parts {
-            states, undecided, ..
-        } = &mut *parts;
+        let mut inner = self.inner.lock();
+        let Inner {
+            states, incomplete, ..
+        } = &mut *inner;
         let mut abandoned = Vec::new();
         for (partition, state) in states.iter_mut() {
-            if let PartState::Waiting { appended, waiter } = state {
+            if let AppendState::Waiting { appended, waiter } = state {
                 abandoned.push((*partition, *waiter));
-                *state = PartState::Appended {
+                *state = AppendState::Appended {
                     appended: *appended,
                     outcome: WaitOutcome::TimedOut,
                 };
-                *undecided -= 1;
+                *incomplete -= 1;
             }
         }
         abandoned
     }
 
     /// Takes out what became of each, in the order of the places.
-    pub fn take(&self) -> Vec<PartState> {
-        let mut parts = self.parts.lock();
-        std::mem::take(&mut parts.states)
+    pub fn take(&self) -> Vec<AppendState> {
+        let mut inner = self.inner.lock();
+        std::mem::take(&mut inner.states)
             .into_iter()
             .map(|(_, state)| state)
             .collect()
@@ -189,8 +192,8 @@ impl Ticket {
 }
 
 /// Waits for an event that several may wait for, each of whom passes it on.
-async fn until(event: &Notify, happened: impl Fn() -> bool) {
-    while !happened() {
+async fn wait_until(event: &Notify, condition: impl Fn() -> bool) {
+    while !condition() {
         event.notified().await;
     }
     event.notify_one();

@@ -8,26 +8,26 @@ use std::sync::Arc;
 use broker_core::produce::{WaitOutcome, WaiterId};
 use tokio::sync::oneshot;
 
-use super::ticket::Ticket;
+use super::ticket::DelayedProduce;
 
 /// Whom to tell that a wait is over.
-pub enum Told {
+pub enum Waiter {
     /// A Produce request, and the place of the partition in it.
-    Producer(Arc<Ticket>, usize),
+    Produce(Arc<DelayedProduce>, usize),
     /// A request to delete records.
-    Deleter(oneshot::Sender<WaitOutcome>),
+    DeleteRecords(oneshot::Sender<WaitOutcome>),
 }
 
-impl Told {
+impl Waiter {
     /// Tells it.
-    pub fn tell(self, outcome: WaitOutcome) {
+    pub fn complete(self, outcome: WaitOutcome) {
         match self {
-            Told::Producer(ticket, place) => ticket.completed(place, outcome),
+            Waiter::Produce(delayed, index) => delayed.complete_wait(index, outcome),
             // Whoever asked may have gone.
-            Told::Deleter(deleter) => drop(deleter.send(outcome)),
+            Waiter::DeleteRecords(sender) => drop(sender.send(outcome)),
         }
     }
 }
 
 /// Whom to tell that each wait is over.
-pub type Waits = HashMap<WaiterId, Told>;
+pub type Waiters = HashMap<WaiterId, Waiter>;

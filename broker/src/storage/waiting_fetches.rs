@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 
 /// The waiting fetches of one partition.
 #[derive(Debug, Default)]
-pub struct WaitingFetches {
+pub struct DelayedFetches {
     waiting: Mutex<Vec<(FetchIsolation, Arc<Notify>)>>,
     /// How often those were woken, or would have been, who wait for each of [`BOUNDS`].
     wakes: [AtomicU32; BOUNDS.len()],
@@ -25,25 +25,27 @@ const BOUNDS: [FetchIsolation; 3] = [
 
 /// What had happened at a partition when somebody began to look at it.
 #[derive(Clone, Copy, Debug)]
-pub struct Looked([u32; BOUNDS.len()]);
+pub struct WakeCounts([u32; BOUNDS.len()]);
 
-impl WaitingFetches {
+impl DelayedFetches {
     /// To be asked before anything is read.
-    pub fn looked(&self) -> Looked {
-        Looked(self.wakes.each_ref().map(|wakes| wakes.load(Ordering::SeqCst)))
+    pub fn wake_counts(&self) -> WakeCounts {
+        WakeCounts(self.wakes.each_ref().map(|wakes| wakes.load(Ordering::SeqCst)))
     }
 
     /// Registers a fetch that waits for this bound, until it is withdrawn. It is woken at once if it has missed something.
-    pub fn add(&self, bound: FetchIsolation, fetch: &Arc<Notify>, then: Looked) {
+    pub fn register(&self, bound: FetchIsolation, fetch: &Arc<Notify>, before: WakeCounts) {
         self.waiting.lock().push((bound, Arc::clone(fetch)));
-        let mut each = BOUNDS.into_iter().zip(then.0.into_iter().zip(self.looked().0));
-        if each.any(|(of, (then, now))| of == bound && then != now) {
+        let mut each = BOUNDS
+            .into_iter()
+            .zip(before.0.into_iter().zip(self.wake_counts().0));
+        if each.any(|(of, (before, now))| of == bound && before != now) {
             fetch.notify_one();
         }
     }
 
     /// Takes a fetch out.
-    pub fn withdraw(&self, fetch: &Arc<Notify>) {
+    pub fn unregister(&self, fetch: &Arc<Notify>) {
         self.waiting
             .lock()
             .retain(|(_, waiting)| !Arc::ptr_eq(waiting, fetch));
@@ -74,16 +76,16 @@ mod tests {
 
     #[test]
     fn what_happened_between_the_look_and_the_wait_is_not_lost_and_wakes_only_whom_it_concerns() {
-        let waits = WaitingFetches::default();
-        let looked = waits.looked();
-        waits.wake(WakeReason::HighWatermarkMoved);
+        let waiters = DelayedFetches::default();
+        let looked = waiters.wake_counts();
+        waiters.wake(WakeReason::HighWatermarkMoved);
         let is_woken = |bound, looked| {
             let fetch = Arc::new(Notify::new());
-            waits.add(bound, &fetch, looked);
+            waiters.register(bound, &fetch, looked);
             fetch.notified().now_or_never().is_some()
         };
         assert!(is_woken(FetchIsolation::HighWatermark, looked));
         assert!(!is_woken(FetchIsolation::LogEnd, looked));
-        assert!(!is_woken(FetchIsolation::HighWatermark, waits.looked()));
+        assert!(!is_woken(FetchIsolation::HighWatermark, waiters.wake_counts()));
     }
 }

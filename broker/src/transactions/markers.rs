@@ -18,51 +18,69 @@ use partition_log::AppendOrigin;
 use tracing::warn;
 use wire::ErrorCode;
 
-use super::questions::{Codes, Markers};
+use super::questions::{PartitionErrors, WriteMarkers};
 use crate::convert;
-use crate::coordinator::WayBack;
+use crate::coordinator::CoordinatorHandle;
 use crate::errors;
 use crate::node::Node;
-use crate::replication::link::Address;
-use crate::storage::event::{Event, Wish};
-use crate::storage::ticket::{PartState, Ticket};
+use crate::replication::link::BrokerAddress;
+use crate::storage::event::{AppendOptions, Event};
+use crate::storage::ticket::{AppendState, DelayedProduce};
 
 /// How long a marker waits for the replicas. Whoever sent it sends it again.
-const WAIT_MAX: Duration = Duration::from_secs(5);
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Has markers written wherever their partitions are led, and tells of each leader when it has answered. Must be called inside
 /// the runtime.
-pub fn send(node: &Arc<Node>, marking: MarkerRequest, back: &WayBack) {
+pub fn send(node: &Arc<Node>, marker_request: MarkerRequest, coordinator_handle: &CoordinatorHandle) {
     let image = Arc::clone(&node.published.load().image);
-    let (id, marker) = (marking.id.clone(), marking.marker);
-    let routes = transaction::route_markers(&image, marking);
-    routes.unsent.into_iter().for_each(|marked| back.marked(marked));
+    let (id, marker) = (marker_request.id.clone(), marker_request.marker);
+    let routes = transaction::route_markers(&image, marker_request);
+    routes
+        .unsent
+        .into_iter()
+        .for_each(|marker_result| coordinator_handle.on_markers_written(marker_result));
     for (leader, partitions) in routes.leaders {
-        let (node, image, id, back) = (Arc::clone(node), Arc::clone(&image), id.clone(), back.clone());
+        let (node, image, id, coordinator_handle) = (
+            Arc::clone(node),
+            Arc::clone(&image),
+            id.clone(),
+            coordinator_handle.clone(),
+        );
         tokio::spawn(async move {
-            let codes = write_at(&node, &image, leader, Markers(marker, partitions.clone())).await;
-            back.marked(sorted(id, partitions, &codes));
+            let codes =
+                write_to_leader(&node, &image, leader, WriteMarkers(marker, partitions.clone())).await;
+            coordinator_handle.on_markers_written(to_marker_result(id, partitions, &codes));
         });
     }
 }
 
-async fn write_at(node: &Node, image: &Image, leader: BrokerId, markers: Markers) -> Codes {
+async fn write_to_leader(
+    node: &Node,
+    image: &Image,
+    leader: BrokerId,
+    markers: WriteMarkers,
+) -> PartitionErrors {
     if leader == node.id {
-        let codes = write_here(node, image, markers.0, &markers.1).await;
+        let codes = write_local(node, image, markers.0, &markers.1).await;
         return markers.1.into_iter().zip(codes).collect();
     }
-    match Address::of(image, leader, &node.settings.inter_broker_listener) {
+    match BrokerAddress::from_image(image, leader, &node.settings.inter_broker_listener) {
         Some(address) => node
             .peers
             .markers
-            .ask(address, markers, 2 * WAIT_MAX)
+            .call(address, markers, 2 * REPLICATION_TIMEOUT)
             .await
             .unwrap_or_default(),
-        None => Codes::new(),
+        None => PartitionErrors::new(),
     }
 }
 
-fn sorted(id: TransactionalId, partitions: Vec<TopicPartition>, codes: &Codes) -> MarkerResult {
+fn to_marker_result(
+    id: TransactionalId,
+    partitions: Vec<TopicPartition>,
+    codes: &PartitionErrors,
+) -> MarkerResult {
     let is_done = |partition: &TopicPartition| match codes.get(partition).copied() {
         Some(ErrorCode::NONE) => true,
         // A later coordinator has finished this transaction, or somebody has by hand. No attempt would change that.
@@ -82,7 +100,7 @@ fn sorted(id: TransactionalId, partitions: Vec<TopicPartition>, codes: &Codes) -
 }
 
 /// Writes a marker into partitions that this broker leads. A code for each, in their order.
-pub async fn write_here(
+pub async fn write_local(
     node: &Node,
     image: &Image,
     marker: TxnMarker,
@@ -102,46 +120,48 @@ async fn write_one(
     marker: TxnMarker,
     (topic, index): &TopicPartition,
 ) -> ErrorCode {
-    let place = image.topic_by_name(topic.as_str()).map(|topic| PartitionId {
+    let partition_id = image.topic_by_name(topic.as_str()).map(|topic| PartitionId {
         topic: topic.id,
         index: PartitionIndex(*index),
     });
-    let Some(hosted) = place.and_then(|place| node.partitions.get(place)) else {
+    let Some(handle) = partition_id.and_then(|partition_id| node.partitions.get(partition_id)) else {
         return ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
     };
     if topic.as_str() == GROUP_METADATA_TOPIC {
-        return through_groups(node, hosted.id, marker).await;
+        return write_via_group_coordinator(node, handle.id, marker).await;
     }
-    let (batch, part) = convert::marker_to_log(marker, node.clock.wall().0);
-    let ticket = Arc::new(Ticket::new(vec![hosted.id]));
-    hosted.lane.send(Event::Append {
-        partition: hosted.id,
+    let (batch, part) = convert::marker_batch(marker, node.clock.wall().0);
+    let delayed = Arc::new(DelayedProduce::new(vec![handle.id]));
+    handle.lane.send(Event::Append {
+        partition: handle.id,
         batch,
-        wish: Wish {
+        options: AppendOptions {
             acks: Acks::All,
             origin: AppendOrigin::Coordinator,
-            under: None,
+            leader_epoch: None,
             transaction: Some(part),
         },
-        ticket: (Arc::clone(&ticket), 0),
+        delayed_produce: (Arc::clone(&delayed), 0),
     });
-    node.partitions.decide_within(&ticket, WAIT_MAX).await;
-    match ticket.take().pop() {
-        Some(PartState::Appended { outcome, .. }) => errors::of_wait(outcome),
-        Some(PartState::NotAdmitted { refusal, .. }) => errors::of_produce_refusal(refusal).code,
-        Some(PartState::Failed { error, .. }) => errors::of_append(error).code,
+    node.partitions
+        .await_completion(&delayed, REPLICATION_TIMEOUT)
+        .await;
+    match delayed.take().pop() {
+        Some(AppendState::Appended { outcome, .. }) => errors::code_for_wait(outcome),
+        Some(AppendState::Rejected { refusal, .. }) => errors::code_for_produce_refusal(refusal).code,
+        Some(AppendState::Failed { error, .. }) => errors::code_for_append(error).code,
         _ => ErrorCode::NOT_LEADER_OR_FOLLOWER,
     }
 }
 
 /// Offsets count with their marker, so it is their coordinator that writes it (BC-106).
-async fn through_groups(node: &Node, place: PartitionId, marker: TxnMarker) -> ErrorCode {
+async fn write_via_group_coordinator(node: &Node, partition_id: PartitionId, marker: TxnMarker) -> ErrorCode {
     let request = coordinator::Request::Group(group::Request::CompleteTxn(marker));
-    match node.coordinators.ask(Some(place), request).await {
+    match node.coordinators.call(Some(partition_id), request).await {
         Ok(coordinator::Reply::Group(group::Reply::CompleteTxn(result))) => {
-            result.map_or_else(errors::of_group_marker, |()| ErrorCode::NONE)
+            result.map_or_else(errors::code_for_group_marker, |()| ErrorCode::NONE)
         }
-        Ok(_) => errors::CRASHED,
+        Ok(_) => errors::HANDLER_PANICKED,
         Err(_) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
     }
 }

@@ -18,83 +18,83 @@ use tracing::debug;
 use wire::ApiVersion;
 use wire::messages::ApiVersionsRequest;
 
-use super::questions::{Codes, Markers, Question, Verification};
-use crate::replication::link::{Address, Link};
+use super::questions::{PartitionErrors, PeerRequest, Verification, WriteMarkers};
+use crate::replication::link::{BrokerAddress, BrokerClient};
 
 /// Connections to one broker for one kind of question.
-const LINKS_MAX: usize = 8;
+const CONNECTIONS_MAX: usize = 8;
 /// Questions in one request.
-const QUESTIONS_MAX: usize = 256;
+const BATCH_MAX: usize = 256;
 /// The version of ApiVersions that every broker has.
-const ANY_BROKERS_VERSION: ApiVersion = ApiVersion(0);
+const API_VERSIONS_VERSION: ApiVersion = ApiVersion(0);
 
 /// Why another broker gives no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NoAnswer {
+pub enum PeerError {
     /// It cannot be reached, or is silent. It may have done what was asked.
     Unreachable,
     /// It is of a release that has no version of the request in common with this one.
-    Unserved,
+    UnsupportedVersion,
 }
 
 /// The other brokers.
-pub struct Peers {
-    pub(super) verifications: Lines<Verification>,
-    pub(super) markers: Lines<Markers>,
+pub struct PeerClients {
+    pub(super) verifications: PeerQueues<Verification>,
+    pub(super) markers: PeerQueues<WriteMarkers>,
 }
 
-impl Peers {
+impl PeerClients {
     /// Nobody is dialled yet.
-    pub fn new(nodes: Option<NodeSecurity>, clock: Arc<dyn Clock>) -> Peers {
-        let dialler = Arc::new(Dialler { nodes, clock });
-        Peers {
-            verifications: Lines::new(Arc::clone(&dialler)),
-            markers: Lines::new(dialler),
+    pub fn new(node_security: Option<NodeSecurity>, clock: Arc<dyn Clock>) -> PeerClients {
+        let connector = Arc::new(Connector { node_security, clock });
+        PeerClients {
+            verifications: PeerQueues::new(Arc::clone(&connector)),
+            markers: PeerQueues::new(connector),
         }
     }
 }
 
-struct Dialler {
-    nodes: Option<NodeSecurity>,
+struct Connector {
+    node_security: Option<NodeSecurity>,
     clock: Arc<dyn Clock>,
 }
 
 /// The ways to all brokers for one kind of question.
-pub(super) struct Lines<Q> {
-    dialler: Arc<Dialler>,
-    by_broker: Mutex<HashMap<BrokerId, Arc<Mutex<Line<Q>>>>>,
+pub(super) struct PeerQueues<Q> {
+    connector: Arc<Connector>,
+    by_broker: Mutex<HashMap<BrokerId, Arc<Mutex<PeerQueue<Q>>>>>,
 }
 
-type Asker = oneshot::Sender<Result<Codes, NoAnswer>>;
+type ReplySender = oneshot::Sender<Result<PartitionErrors, PeerError>>;
 
-struct Line<Q> {
-    address: Address,
-    waiting: VecDeque<(Q, Asker)>,
-    idle: Vec<Opened>,
+struct PeerQueue<Q> {
+    address: BrokerAddress,
+    waiting: VecDeque<(Q, ReplySender)>,
+    idle: Vec<PeerConnection>,
     busy: usize,
 }
 
 /// A connection, and the version that both ends have.
-struct Opened(Link, Option<ApiVersion>);
+struct PeerConnection(BrokerClient, Option<ApiVersion>);
 
-impl<Q: Question> Lines<Q> {
-    fn new(dialler: Arc<Dialler>) -> Lines<Q> {
-        Lines {
-            dialler,
+impl<Q: PeerRequest> PeerQueues<Q> {
+    fn new(connector: Arc<Connector>) -> PeerQueues<Q> {
+        PeerQueues {
+            connector,
             by_broker: Mutex::default(),
         }
     }
 
     /// Asks a broker.
-    pub(super) async fn ask(
+    pub(super) async fn call(
         &self,
-        address: Address,
-        question: Q,
-        patience: Duration,
-    ) -> Result<Codes, NoAnswer> {
-        let (asker, answered) = oneshot::channel();
-        let line = Arc::clone(self.by_broker.lock().entry(address.broker).or_insert_with(|| {
-            Arc::new(Mutex::new(Line {
+        address: BrokerAddress,
+        request: Q,
+        timeout: Duration,
+    ) -> Result<PartitionErrors, PeerError> {
+        let (reply_tx, reply_rx) = oneshot::channel();
+        let queue = Arc::clone(self.by_broker.lock().entry(address.broker).or_insert_with(|| {
+            Arc::new(Mutex::new(PeerQueue {
                 address: address.clone(),
                 waiting: VecDeque::new(),
                 idle: Vec::new(),
@@ -102,89 +102,117 @@ impl<Q: Question> Lines<Q> {
             }))
         }));
         {
-            let mut held = line.lock();
-            held.address = address;
-            held.waiting.push_back((question, asker));
-            if held.busy < LINKS_MAX {
-                held.busy += 1;
-                tokio::spawn(work(Arc::clone(&line), Arc::clone(&self.dialler), patience));
+            let mut state = queue.lock();
+            state.address = address;
+            state.waiting.push_back((request, reply_tx));
+            if state.busy < CONNECTIONS_MAX {
+                state.busy += 1;
+                tokio::spawn(drain_queue(
+                    Arc::clone(&queue),
+                    Arc::clone(&self.connector),
+                    timeout,
+                ));
             }
         }
-        match tokio::time::timeout(patience, answered).await {
-            Ok(Ok(answer)) => answer,
-            Ok(Err(_)) | Err(_) => Err(NoAnswer::Unreachable),
+        match tokio::time::timeout(timeout, reply_rx).await {
+            Ok(Ok(response)) => response,
+            Ok(Err(_)) | Err(_) => Err(PeerError::Unreachable),
         }
     }
 }
 
 /// Asks what waits, over one connection, until nothing does.
-async fn work<Q: Question>(line: Arc<Mutex<Line<Q>>>, dialler: Arc<Dialler>, patience: Duration) {
+async fn drain_queue<Q: PeerRequest>(
+    queue: Arc<Mutex<PeerQueue<Q>>>,
+    connector: Arc<Connector>,
+    timeout: Duration,
+) {
     loop {
-        let (address, opened, questions, askers) = {
-            let mut line = line.lock();
+        let (address, connection, requests, reply_txs) = {
+            let mut queue = queue.lock();
             // What was given up must not arrive after its next attempt.
-            line.waiting.retain(|(_, asker)| !asker.is_closed());
-            let count = line.waiting.len().min(QUESTIONS_MAX);
+            queue.waiting.retain(|(_, reply_tx)| !reply_tx.is_closed());
+            let count = queue.waiting.len().min(BATCH_MAX);
             if count == 0 {
-                line.busy -= 1;
+                queue.busy -= 1;
                 return;
             }
-            let (questions, askers): (Vec<Q>, Vec<Asker>) = line.waiting.drain(..count).unzip();
-            (line.address.clone(), line.idle.pop(), questions, askers)
+            let (requests, reply_txs): (Vec<Q>, Vec<ReplySender>) = queue.waiting.drain(..count).unzip();
+            (queue.address.clone(), queue.idle.pop(), requests, reply_txs)
         };
-        let opened = opened.filter(|opened| opened.0.is_good_for(&address, dialler.clock.now()));
-        let answers = match exchange(&dialler, &address, opened, &questions, patience).await {
-            Ok((opened, answers)) => {
-                line.lock().idle.push(opened);
-                answers
+        let connection =
+            connection.filter(|connection| connection.0.is_usable_for(&address, connector.clock.now()));
+        let responses = match exchange(&connector, &address, connection, &requests, timeout).await {
+            Ok((connection, responses)) => {
+                queue.lock().idle.push(connection);
+                responses
             }
             Err(error) => {
                 debug!(broker = %address.broker, api = %Q::API, %error, "no answer from another broker");
-                vec![Err(NoAnswer::Unreachable); questions.len()]
+                vec![Err(PeerError::Unreachable); requests.len()]
             }
         };
-        for (asker, answer) in askers.into_iter().zip(answers) {
+        for (reply_tx, response) in reply_txs.into_iter().zip(responses) {
             // Whoever asked may have gone.
-            let _ = asker.send(answer);
+            let _ = reply_tx.send(response);
         }
     }
 }
 
-async fn exchange<Q: Question>(
-    dialler: &Dialler,
-    address: &Address,
-    idle: Option<Opened>,
-    questions: &[Q],
-    patience: Duration,
-) -> io::Result<(Opened, Vec<Result<Codes, NoAnswer>>)> {
-    let mut opened = match idle.and_then(|mut opened| (!opened.0.has_ended()).then_some(opened)) {
-        Some(opened) => opened,
-        None => open::<Q>(dialler, address, patience).await?,
-    };
-    let answers = match opened.1 {
+async fn exchange<Q: PeerRequest>(
+    connector: &Connector,
+    address: &BrokerAddress,
+    idle: Option<PeerConnection>,
+    requests: &[Q],
+    timeout: Duration,
+) -> io::Result<(PeerConnection, Vec<Result<PartitionErrors, PeerError>>)> {
+    let mut connection =
+        match idle.and_then(|mut connection| (!connection.0.is_closed()).then_some(connection)) {
+            Some(connection) => connection,
+            None => connect::<Q>(connector, address, timeout).await?,
+        };
+    let responses = match connection.1 {
         Some(version) => {
-            let response = opened.0.call(version, &Q::request(questions), patience).await?;
-            Q::answers(questions, response).into_iter().map(Ok).collect()
+            let response = connection
+                .0
+                .call(version, &Q::build_request(requests), timeout)
+                .await?;
+            Q::parse_response(requests, response)
+                .into_iter()
+                .map(Ok)
+                .collect()
         }
-        None => vec![Err(NoAnswer::Unserved); questions.len()],
+        None => vec![Err(PeerError::UnsupportedVersion); requests.len()],
     };
-    Ok((opened, answers))
+    Ok((connection, responses))
 }
 
 /// Dials, and asks what is served there: during an upgrade it may be less than here (BC-135).
-async fn open<Q: Question>(dialler: &Dialler, address: &Address, patience: Duration) -> io::Result<Opened> {
-    let mut link = Link::open(address.clone(), dialler.nodes.as_ref(), &*dialler.clock).await?;
-    let served = link
-        .call(ANY_BROKERS_VERSION, &ApiVersionsRequest::default(), patience)
+async fn connect<Q: PeerRequest>(
+    connector: &Connector,
+    address: &BrokerAddress,
+    timeout: Duration,
+) -> io::Result<PeerConnection> {
+    let mut client = BrokerClient::connect(
+        address.clone(),
+        connector.node_security.as_ref(),
+        &*connector.clock,
+    )
+    .await?;
+    let api_versions = client
+        .call(API_VERSIONS_VERSION, &ApiVersionsRequest::default(), timeout)
         .await?;
     // A broker that cannot serve just now names nothing but ApiVersions.
-    if served.api_keys.len() <= 1 {
+    if api_versions.api_keys.len() <= 1 {
         return Err(io::Error::other("it does not serve"));
     }
-    let theirs = served.api_keys.iter().find(|api| api.api_key == Q::API.code());
-    let version = theirs.and_then(|theirs| {
-        let newest = theirs.max_version.min(*Q::VERSIONS.end());
-        (theirs.min_version.max(*Q::VERSIONS.start()) <= newest).then_some(ApiVersion(newest))
+    let range = api_versions
+        .api_keys
+        .iter()
+        .find(|api| api.api_key == Q::API.code());
+    let version = range.and_then(|range| {
+        let newest = range.max_version.min(*Q::VERSIONS.end());
+        (range.min_version.max(*Q::VERSIONS.start()) <= newest).then_some(ApiVersion(newest))
     });
-    Ok(Opened(link, version))
+    Ok(PeerConnection(client, version))
 }

@@ -20,10 +20,10 @@ use wire::{ApiKey, ErrorCode, Request};
 use crate::convert;
 
 /// The codes of an answer. A partition that is missing was not answered for.
-pub type Codes = HashMap<TopicPartition, ErrorCode>;
+pub type PartitionErrors = HashMap<TopicPartition, ErrorCode>;
 
 /// Something that is answered with a code for each of its partitions.
-pub trait Question: Send + Sync + Sized + 'static {
+pub trait PeerRequest: Send + Sync + Sized + 'static {
     /// What carries it.
     type Request: Request<Response: Send> + Send + Sync;
     /// The key of that.
@@ -32,28 +32,28 @@ pub trait Question: Send + Sync + Sized + 'static {
     const VERSIONS: RangeInclusive<i16>;
 
     /// One request for all of them.
-    fn request(all: &[Self]) -> Self::Request;
+    fn build_request(all: &[Self]) -> Self::Request;
 
     /// The answer to each, in their order.
-    fn answers(all: &[Self], response: <Self::Request>::Response) -> Vec<Codes>;
+    fn parse_response(all: &[Self], response: <Self::Request as Request>::Response) -> Vec<PartitionErrors>;
 }
 
 /// Is this in the transaction, or can it be added (T-19)?
 pub struct Verification(pub TransactionalId, pub AddPartitions);
 
-impl Question for Verification {
+impl PeerRequest for Verification {
     type Request = AddPartitionsToTxnRequest;
     const API: ApiKey = ApiKey::AddPartitionsToTxn;
     const VERSIONS: RangeInclusive<i16> = 4..=5;
 
-    fn request(all: &[Self]) -> AddPartitionsToTxnRequest {
+    fn build_request(all: &[Self]) -> AddPartitionsToTxnRequest {
         let topic = |(name, partitions)| AddPartitionsToTxnTopic { name, partitions };
         let transaction = |Verification(id, add): &Self| AddPartitionsToTxnTransaction {
             transactional_id: id.as_str().to_owned(),
             producer_id: add.producer.id.0,
             producer_epoch: add.producer.epoch,
             verify_only: add.mode == AddMode::VerifyOnly,
-            topics: convert::by_topic(&add.partitions)
+            topics: convert::group_by_topic(&add.partitions)
                 .into_iter()
                 .map(topic)
                 .collect(),
@@ -64,9 +64,9 @@ impl Question for Verification {
         }
     }
 
-    fn answers(all: &[Self], response: AddPartitionsToTxnResponse) -> Vec<Codes> {
+    fn parse_response(all: &[Self], response: AddPartitionsToTxnResponse) -> Vec<PartitionErrors> {
         let mut results = response.results_by_transaction.into_iter();
-        let answer = |Verification(id, add): &Self| {
+        let parse_one = |Verification(id, add): &Self| {
             if response.error_code.is_error() {
                 return add
                     .partitions
@@ -74,7 +74,7 @@ impl Question for Verification {
                     .map(|partition| (partition.clone(), response.error_code))
                     .collect();
             }
-            let mut codes = Codes::new();
+            let mut codes = PartitionErrors::new();
             let result = results
                 .next()
                 .filter(|result| result.transactional_id == id.as_str());
@@ -86,28 +86,31 @@ impl Question for Verification {
             }
             codes
         };
-        all.iter().map(answer).collect()
+        all.iter().map(parse_one).collect()
     }
 }
 
 /// Write this marker into these partitions (T-28).
-pub struct Markers(pub TxnMarker, pub Vec<TopicPartition>);
+pub struct WriteMarkers(pub TxnMarker, pub Vec<TopicPartition>);
 
-impl Question for Markers {
+impl PeerRequest for WriteMarkers {
     type Request = WriteTxnMarkersRequest;
     const API: ApiKey = ApiKey::WriteTxnMarkers;
     const VERSIONS: RangeInclusive<i16> = 1..=2;
 
-    fn request(all: &[Self]) -> WriteTxnMarkersRequest {
+    fn build_request(all: &[Self]) -> WriteTxnMarkersRequest {
         let topic = |(name, partition_indexes)| WritableTxnMarkerTopic {
             name,
             partition_indexes,
         };
-        let marker = |Markers(marker, partitions): &Self| WritableTxnMarker {
+        let marker = |WriteMarkers(marker, partitions): &Self| WritableTxnMarker {
             producer_id: marker.producer.id.0,
             producer_epoch: marker.producer.epoch,
             transaction_result: marker.txn_result == TxnResult::Commit,
-            topics: convert::by_topic(partitions).into_iter().map(topic).collect(),
+            topics: convert::group_by_topic(partitions)
+                .into_iter()
+                .map(topic)
+                .collect(),
             coordinator_epoch: marker.coordinator_epoch.0,
             transaction_version: marker.version.level(),
         };
@@ -116,10 +119,10 @@ impl Question for Markers {
         }
     }
 
-    fn answers(all: &[Self], response: WriteTxnMarkersResponse) -> Vec<Codes> {
+    fn parse_response(all: &[Self], response: WriteTxnMarkersResponse) -> Vec<PartitionErrors> {
         let mut results = response.markers.into_iter();
-        let answer = |Markers(marker, _): &Self| {
-            let mut codes = Codes::new();
+        let parse_one = |WriteMarkers(marker, _): &Self| {
+            let mut codes = PartitionErrors::new();
             let result = results
                 .next()
                 .filter(|result| result.producer_id == marker.producer.id.0);
@@ -133,6 +136,6 @@ impl Question for Markers {
             }
             codes
         };
-        all.iter().map(answer).collect()
+        all.iter().map(parse_one).collect()
     }
 }

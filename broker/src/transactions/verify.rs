@@ -19,21 +19,21 @@ use partition_log::{ProducerEpoch, TxnProducer, VerificationGuard, VerificationS
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 
-use super::peers::NoAnswer;
-use super::questions::{Codes, Verification};
+use super::peers::PeerError;
+use super::questions::{PartitionErrors, Verification};
 use crate::convert;
 use crate::errors;
 use crate::node::Node;
-use crate::replication::link::Address;
+use crate::replication::link::BrokerAddress;
 use crate::storage::event::Event;
-use crate::storage::hosted::Hosted;
+use crate::storage::hosted::PartitionHandle;
 
 /// How long another broker may take, beside the time for which it holds a request: twice what its own write may.
-const PATIENCE: Duration = Duration::from_secs(10);
+const VERIFICATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Who writes in which transaction.
 #[derive(Clone, Copy, Debug)]
-pub struct Writer<'a> {
+pub struct TxnWriter<'a> {
     /// Its transactional id.
     pub id: &'a str,
     /// Its id and epoch.
@@ -44,49 +44,50 @@ pub struct Writer<'a> {
 
 /// For each partition, with the first sequence that is to go there, the guard to append with, or what the coordinator said
 /// against it. No guard where nothing is verified.
-pub async fn guards(
+pub async fn verify_partitions(
     node: &Node,
     image: &Image,
-    writer: Writer<'_>,
-    partitions: &[(Arc<Hosted>, i32)],
+    writer: TxnWriter<'_>,
+    partitions: &[(Arc<PartitionHandle>, i32)],
 ) -> Vec<Result<Option<VerificationGuard>, ErrorCode>> {
-    let adding = match writer.version {
+    let mode = match writer.version {
         TransactionVersion::Two => AddMode::Add(TransactionVersion::Two),
-        _ if is_verifying(node, image) => AddMode::VerifyOnly,
+        _ if is_verification_enabled(node, image) => AddMode::VerifyOnly,
         _ => return vec![Ok(None); partitions.len()],
     };
-    let asked: Vec<_> = partitions
+    let pending: Vec<_> = partitions
         .iter()
-        .map(|(hosted, sequence)| guard(hosted, writer, *sequence))
+        .map(|(handle, sequence)| start_verification(handle, writer, *sequence))
         .collect();
-    let mut guarded = Vec::with_capacity(asked.len());
-    for answered in asked {
+    let mut guarded = Vec::with_capacity(pending.len());
+    for reply_rx in pending {
         guarded.push(
-            answered
+            reply_rx
                 .await
                 .unwrap_or(VerificationStatus::NotRequired(VerificationGuard::NONE)),
         );
     }
-    let name =
-        |hosted: &Hosted| -> TopicPartition { (hosted.name.topic.as_str().into(), hosted.name.partition) };
-    let each = || partitions.iter().map(|(hosted, _)| hosted).zip(&guarded);
+    let name = |handle: &PartitionHandle| -> TopicPartition {
+        (handle.name.topic.as_str().into(), handle.name.partition)
+    };
+    let each = || partitions.iter().map(|(handle, _)| handle).zip(&guarded);
     let unverified = each().filter(|(_, guarded)| matches!(guarded, VerificationStatus::Required(_)));
     let add = AddPartitions {
         producer: writer.producer,
-        partitions: unverified.map(|(hosted, _)| name(hosted)).collect(),
-        mode: adding,
+        partitions: unverified.map(|(handle, _)| name(handle)).collect(),
+        mode,
     };
     let codes = match add.partitions.is_empty() {
-        true => Codes::new(),
-        false => ask(node, image, writer.id.into(), add).await,
+        true => PartitionErrors::new(),
+        false => call_coordinator(node, image, writer.id.into(), add).await,
     };
-    let result = |(hosted, guarded): (&Arc<Hosted>, &VerificationStatus)| match *guarded {
+    let result = |(handle, guarded): (&Arc<PartitionHandle>, &VerificationStatus)| match *guarded {
         VerificationStatus::NotRequired(guard) => Ok(Some(guard)),
         VerificationStatus::Required(guard) => {
-            match codes.get(&name(hosted)).copied().unwrap_or(errors::UNREACHABLE) {
+            match codes.get(&name(handle)).copied().unwrap_or(errors::UNREACHABLE) {
                 ErrorCode::NONE => Ok(Some(guard)),
                 code => {
-                    node.metrics.transactions.unverified.inc();
+                    node.metrics.transactions.verification_failures.inc();
                     Err(code)
                 }
             }
@@ -95,35 +96,46 @@ pub async fn guards(
     each().map(result).collect()
 }
 
-fn is_verifying(node: &Node, image: &Image) -> bool {
-    let given = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
-    let (own, cluster) = (
-        given(ConfigResource::Broker(node.id)),
-        given(ConfigResource::ClusterDefault),
+fn is_verification_enabled(node: &Node, image: &Image) -> bool {
+    let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
+    let (broker_config, cluster) = (
+        overrides(ConfigResource::Broker(node.id)),
+        overrides(ConfigResource::ClusterDefault),
     );
     broker_value(
         "transaction.partition.verification.enable",
         &node.config,
-        &own,
+        &broker_config,
         &cluster,
     ) != Value::Boolean(false)
 }
 
-fn guard(hosted: &Hosted, writer: Writer<'_>, sequence: i32) -> oneshot::Receiver<VerificationStatus> {
-    let (reply, answered) = oneshot::channel();
-    let entrant = TxnProducer {
+fn start_verification(
+    handle: &PartitionHandle,
+    writer: TxnWriter<'_>,
+    sequence: i32,
+) -> oneshot::Receiver<VerificationStatus> {
+    let (reply, reply_rx) = oneshot::channel();
+    let txn_producer = TxnProducer {
         producer: ProducerId(writer.producer.id.0),
         epoch: ProducerEpoch(writer.producer.epoch),
         sequence,
-        epoch_policy: convert::epochs(writer.version),
+        epoch_policy: convert::epoch_policy(writer.version),
     };
-    hosted.lane.send(Event::Guard(hosted.id, entrant, reply));
-    answered
+    handle
+        .lane
+        .send(Event::StartVerification(handle.id, txn_producer, reply));
+    reply_rx
 }
 
 /// Asks the coordinator, wherever it is.
-async fn ask(node: &Node, image: &Image, id: TransactionalId, add: AddPartitions) -> Codes {
-    let (partitions, adding) = (add.partitions.clone(), add.mode);
+async fn call_coordinator(
+    node: &Node,
+    image: &Image,
+    id: TransactionalId,
+    add: AddPartitions,
+) -> PartitionErrors {
+    let (partitions, mode) = (add.partitions.clone(), add.mode);
     let all = |code| {
         partitions
             .iter()
@@ -131,43 +143,48 @@ async fn ask(node: &Node, image: &Image, id: TransactionalId, add: AddPartitions
             .collect()
     };
     // Without the topic there has never been a producer.
-    let Some((_, place)) =
+    let Some((_, partition_state)) =
         coordinator::coordinator_partition(image, CoordinatorType::Transactions, id.as_str())
     else {
         return all(ErrorCode::COORDINATOR_NOT_AVAILABLE);
     };
-    if place.leader == Some(node.id) {
+    if partition_state.leader == Some(node.id) {
         return partitions
             .iter()
             .cloned()
-            .zip(add_here(node, image, id, add).await)
+            .zip(add_partitions_local(node, image, id, add).await)
             .collect();
     }
     let listener = &node.settings.inter_broker_listener;
-    let Some(address) = place
+    let Some(address) = partition_state
         .leader
-        .and_then(|leader| Address::of(image, leader, listener))
+        .and_then(|leader| BrokerAddress::from_image(image, leader, listener))
     else {
         return all(ErrorCode::COORDINATOR_NOT_AVAILABLE);
     };
-    let patience = PATIENCE + node.config.millis("add.partitions.to.txn.retry.backoff.max.ms");
+    let timeout = VERIFICATION_TIMEOUT + node.config.millis("add.partitions.to.txn.retry.backoff.max.ms");
     match node
         .peers
         .verifications
-        .ask(address, Verification(id, add), patience)
+        .call(address, Verification(id, add), timeout)
         .await
     {
         Ok(codes) => codes,
         // The producer has added it, and is taken at its word (T-21).
-        Err(NoAnswer::Unserved) if adding == AddMode::VerifyOnly => all(ErrorCode::NONE),
-        Err(NoAnswer::Unserved | NoAnswer::Unreachable) => all(errors::UNREACHABLE),
+        Err(PeerError::UnsupportedVersion) if mode == AddMode::VerifyOnly => all(ErrorCode::NONE),
+        Err(PeerError::UnsupportedVersion | PeerError::Unreachable) => all(errors::UNREACHABLE),
     }
 }
 
 /// Asks the coordinator on this broker. A code for each partition, in their order.
-pub async fn add_here(node: &Node, image: &Image, id: TransactionalId, add: AddPartitions) -> Vec<ErrorCode> {
+pub async fn add_partitions_local(
+    node: &Node,
+    image: &Image,
+    id: TransactionalId,
+    add: AddPartitions,
+) -> Vec<ErrorCode> {
     let partitions = add.partitions.clone();
-    match ask_here(node, image, id, |id| Request::Add(id, add)).await {
+    match call_local_coordinator(node, image, id, |id| Request::Add(id, add)).await {
         Ok(TxnResponse::MissingPartitions(mut absent)) => {
             absent.sort_unstable();
             let code = |partition| match absent.binary_search(partition) {
@@ -176,7 +193,7 @@ pub async fn add_here(node: &Node, image: &Image, id: TransactionalId, add: AddP
             };
             partitions.iter().map(code).collect()
         }
-        Ok(_) => vec![errors::CRASHED; partitions.len()],
+        Ok(_) => vec![errors::HANDLER_PANICKED; partitions.len()],
         Err(code) => vec![code; partitions.len()],
     }
 }
@@ -185,7 +202,7 @@ pub async fn add_here(node: &Node, image: &Image, id: TransactionalId, add: AddP
 ///
 /// # Errors
 /// The code of its refusal; or that it is elsewhere, or does not serve yet. The empty id is nobody's (T-13).
-pub async fn ask_here(
+pub async fn call_local_coordinator(
     node: &Node,
     image: &Image,
     id: TransactionalId,
@@ -194,15 +211,15 @@ pub async fn ask_here(
     if id.is_empty() {
         return Err(ErrorCode::INVALID_REQUEST);
     }
-    let place =
+    let partition_state =
         coordinator::local_coordinator_partition(image, node.id, CoordinatorType::Transactions, id.as_str());
     match node
         .coordinators
-        .ask(place, coordinator::Request::Transaction(request(id)))
+        .call(partition_state, coordinator::Request::Transaction(request(id)))
         .await
     {
-        Ok(coordinator::Reply::Transaction(reply)) => reply.map_err(errors::of_transaction),
-        Ok(coordinator::Reply::Group(_)) => Err(errors::CRASHED),
-        Err(why) => Err(errors::of_unanswered(why)),
+        Ok(coordinator::Reply::Transaction(reply)) => reply.map_err(errors::code_for_transaction),
+        Ok(coordinator::Reply::Group(_)) => Err(errors::HANDLER_PANICKED),
+        Err(reason) => Err(errors::code_for_coordinator(reason)),
     }
 }

@@ -10,10 +10,10 @@ use wire::internal::{
 
 /// How offsets are written; with an explicit end only this older version has a place for it.
 const OFFSET_VERSION: i16 = 4;
-const OFFSET_VERSION_WITH_END: i16 = 1;
+const OFFSET_VERSION_WITH_EXPIRY: i16 = 1;
 const GROUP_VERSION: i16 = 3;
 /// Keys of offsets from before they had a kind of their own; the same otherwise.
-const OLD_OFFSET_KIND: i16 = 0;
+const LEGACY_OFFSET_KIND: i16 = 0;
 /// "None", for times and epochs.
 const NONE: i64 = -1;
 
@@ -46,7 +46,7 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
             let value = value.as_ref().map(|value| {
                 let version = value
                     .expire_timestamp_ms
-                    .map_or(OFFSET_VERSION, |_| OFFSET_VERSION_WITH_END);
+                    .map_or(OFFSET_VERSION, |_| OFFSET_VERSION_WITH_EXPIRY);
                 internal::encode_value(&offset_to_wire(value), version)
             });
             Ok((internal::encode_key(&key)?, value.transpose()?))
@@ -60,7 +60,7 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
 /// When the bytes are no record of their kind, or of a newer version.
 pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, wire::DecodeError> {
     match internal::kind_of(key) {
-        Some(OLD_OFFSET_KIND | OffsetCommitKey::KIND) => {
+        Some(LEGACY_OFFSET_KIND | OffsetCommitKey::KIND) => {
             let key: OffsetCommitKey = internal::decode_key(key.clone())?;
             let value = value
                 .map(internal::decode_value::<OffsetCommitValue>)
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
     use ids::{TopicId, Uuid};
 
-    fn both_ways(record: Record) {
+    fn round_trip(record: Record) {
         let (key, value) = encode(&record).unwrap();
         assert_eq!(decode(&key, value).unwrap(), Some(record));
     }
@@ -183,10 +183,10 @@ mod tests {
             partition: 1,
             value,
         };
-        both_ways(of(Some(offset.clone())));
-        both_ways(of(None));
+        round_trip(of(Some(offset.clone())));
+        round_trip(of(None));
         // The version with an explicit end has neither epoch nor topic.
-        both_ways(of(Some(OffsetValue {
+        round_trip(of(Some(OffsetValue {
             leader_epoch: None,
             topic: None,
             expire_timestamp_ms: Some(9000),
@@ -202,7 +202,7 @@ mod tests {
             subscription: Bytes::from_static(b"s"),
             assignment: Bytes::from_static(b"a"),
         };
-        both_ways(Record::Group {
+        round_trip(Record::Group {
             group: "g".into(),
             value: Some(GroupValue {
                 protocol_type: "consumer".into(),
@@ -213,7 +213,7 @@ mod tests {
                 members: vec![member],
             }),
         });
-        both_ways(Record::Group {
+        round_trip(Record::Group {
             group: "g".into(),
             value: None,
         });

@@ -11,13 +11,13 @@ use wire::EncodeError;
 
 /// Bytes are no record of their kind, or one of a newer version.
 #[derive(Debug, thiserror::Error)]
-pub enum NoRecord {
+pub enum RecordDecodeError {
     /// They have another shape.
     #[error(transparent)]
-    Shape(#[from] wire::DecodeError),
+    Malformed(#[from] wire::DecodeError),
     /// They name a state that there is not.
     #[error("no transaction has state {0}")]
-    State(i8),
+    UnknownState(i8),
 }
 
 /// The key and the value of a record.
@@ -34,12 +34,18 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
 /// The record of a key and a value; nothing for kinds of keys that are not known here (T-36).
 ///
 /// # Errors
-/// [`NoRecord`].
-pub fn decode(kind: CoordinatorType, key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, NoRecord> {
+/// [`RecordDecodeError`].
+pub fn decode(
+    kind: CoordinatorType,
+    key: &Bytes,
+    value: Option<Bytes>,
+) -> Result<Option<Record>, RecordDecodeError> {
     Ok(match kind {
         CoordinatorType::Groups => groups::decode(key, value)?.map(Record::Group),
         CoordinatorType::Transactions => match transactions::decode(key, value)? {
-            Some(record) => Some(Record::Transaction(record.map_err(NoRecord::State)?)),
+            Some(record) => Some(Record::Transaction(
+                record.map_err(RecordDecodeError::UnknownState)?,
+            )),
             None => None,
         },
     })

@@ -52,7 +52,7 @@ pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Result<Record,
 fn to_wire(value: &TransactionMetadata) -> TransactionLogValue {
     let topic = |(topic, partition_ids)| PartitionsSchema { topic, partition_ids };
     let partitions = || {
-        convert::by_topic(&value.partitions)
+        convert::group_by_topic(&value.partitions)
             .into_iter()
             .map(topic)
             .collect()
@@ -78,25 +78,25 @@ fn from_wire(value: TransactionLogValue) -> Result<TransactionMetadata, i8> {
     let status = value.transaction_status;
     let state = usize::try_from(status)
         .ok()
-        .and_then(|place| TxnState::ALL.get(place));
-    let given = |number: i64| Some(number).filter(|number| *number != NONE);
+        .and_then(|index| TxnState::ALL.get(index));
+    let present = |number: i64| Some(number).filter(|number| *number != NONE);
     let topics = value.transaction_partitions.iter().flatten();
     Ok(TransactionMetadata {
         producer: ProducerIdAndEpoch {
             id: ProducerId(value.producer_id),
             epoch: value.producer_epoch,
         },
-        previous_producer_id: given(value.previous_producer_id)
+        previous_producer_id: present(value.previous_producer_id)
             .filter(|id| *id != value.producer_id)
             .map(ProducerId),
-        next_producer_id: given(value.next_producer_id).map(ProducerId),
+        next_producer_id: present(value.next_producer_id).map(ProducerId),
         last_epoch: None,
         timeout_ms: value.transaction_timeout_ms,
         state: *state.ok_or(status)?,
         partitions: topics
-            .flat_map(|topic| convert::of_topic(&topic.topic, &topic.partition_ids))
+            .flat_map(|topic| convert::topic_partitions(&topic.topic, &topic.partition_ids))
             .collect(),
-        started_ms: given(value.transaction_start_timestamp_ms),
+        started_ms: present(value.transaction_start_timestamp_ms),
         updated_ms: value.transaction_last_update_timestamp_ms,
         version: TransactionVersion::from_level(value.client_transaction_version),
     })
@@ -131,7 +131,7 @@ mod tests {
     }
 
     /// The version in which it was written.
-    fn both_ways(record: &Record) -> u8 {
+    fn round_trip(record: &Record) -> u8 {
         let (key, value) = encode(record).unwrap();
         let read = decode(&key, value.clone()).unwrap().unwrap().unwrap();
         assert_eq!((&read.id, &read.value), (&record.id, &record.value));
@@ -141,23 +141,23 @@ mod tests {
     #[test]
     fn a_record_comes_back_whole_in_the_oldest_version_that_the_level_and_its_fields_allow() {
         for state in &TxnState::ALL[1..] {
-            assert_eq!(both_ways(&record(|value| value.state = *state)), 0);
+            assert_eq!(round_trip(&record(|value| value.state = *state)), 0);
         }
         assert_eq!(
-            both_ways(&record(|value| value.next_producer_id = Some(ProducerId(8)))),
+            round_trip(&record(|value| value.next_producer_id = Some(ProducerId(8)))),
             1
         );
         assert_eq!(
-            both_ways(&record(|value| value.previous_producer_id = Some(ProducerId(0)))),
+            round_trip(&record(|value| value.previous_producer_id = Some(ProducerId(0)))),
             1
         );
         assert_eq!(
-            both_ways(&record(|value| value.version = TransactionVersion::Two)),
+            round_trip(&record(|value| value.version = TransactionVersion::Two)),
             1
         );
         let level = TransactionVersion::One;
         assert_eq!(
-            both_ways(&Record {
+            round_trip(&Record {
                 txn_version: level,
                 ..record(|_| {})
             }),

@@ -58,14 +58,14 @@ fn group(name: &str, value: Option<GroupValue>) -> Record {
 }
 
 /// What compaction has left of a batch of ten records, each at its place in it.
-fn cleaned(base: i64, codec: Codec, left: &[(i32, Record)]) -> Vec<u8> {
+fn cleaned(base: i64, codec: Codec, remaining: &[(i32, Record)]) -> Vec<u8> {
     let mut builder = BatchBuilder::new(codec).base_offset(base).leader_epoch(0);
-    for (delta, record) in left {
+    for (delta, record) in remaining {
         let (key, value) = codec::encode(&coordinator::Record::Group(record.clone())).unwrap();
         builder.append_at(*delta, 0, Some(&key), value.as_deref(), &[]);
     }
     let mut bytes = builder.build().to_vec();
-    if left.is_empty() {
+    if remaining.is_empty() {
         bytes.truncate(HEADER_SIZE);
     }
     // Its length, without what stands before that, and its last offset.
@@ -159,7 +159,7 @@ fn a_compacted_log_is_read_to_its_end_in_pieces_of_any_size() {
     ]);
 
     for read_bytes in [1, 100, 200, u32::MAX] {
-        let plan = Plan {
+        let plan = LoadOptions {
             kind: CoordinatorType::Groups,
             settings: SETTINGS,
             read_bytes,
@@ -206,6 +206,6 @@ fn a_batch_that_the_disk_has_damaged_is_not_read() {
             &batch,
             Offset(0)
         ),
-        Err(Unreadable::Record { at: 0, .. })
+        Err(LoadError::Record { at: 0, .. })
     ));
 }

@@ -9,30 +9,30 @@ use wire::messages::alter_client_quotas::{
     ResponseEntryData,
 };
 
-use super::{Told, carry_out, told};
-use crate::handlers::call::{Call, Refusable};
+use super::{ApiError, forward_and_wait, to_api_error};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Answers the request.
-pub async fn answer(call: Call, request: AlterClientQuotasRequest) -> AlterClientQuotasResponse {
+pub async fn handle(ctx: RequestContext, request: AlterClientQuotasRequest) -> AlterClientQuotasResponse {
     let command = v1::AlterClientQuotasRequest {
-        caller: Some(call.caller()),
-        entries: request.entries.iter().map(alteration).collect(),
+        caller: Some(ctx.caller()),
+        entries: request.entries.iter().map(to_alteration).collect(),
         validate_only: request.validate_only,
     };
-    match carry_out(&call, command, |reply: &v1::AlterClientQuotasReply| {
+    match forward_and_wait(&ctx, command, |reply: &v1::AlterClientQuotasReply| {
         reply.visible_at
     })
     .await
     {
         Ok(reply) => AlterClientQuotasResponse {
-            entries: reply.entries.into_iter().map(result).collect(),
+            entries: reply.entries.into_iter().map(to_result).collect(),
             ..Default::default()
         },
-        Err(why) => all(&request, &why),
+        Err(error) => error_response(&request, &error),
     }
 }
 
-fn alteration(entry: &RequestEntryData) -> v1::QuotaAlteration {
+fn to_alteration(entry: &RequestEntryData) -> v1::QuotaAlteration {
     let part = |part: &EntityData| v1::QuotaEntityPart {
         kind: part.entity_type.clone(),
         name: part.entity_name.clone(),
@@ -47,8 +47,8 @@ fn alteration(entry: &RequestEntryData) -> v1::QuotaAlteration {
     }
 }
 
-fn result(result: v1::QuotaResult) -> ResponseEntryData {
-    let (error_code, error_message) = told(result.refused.as_ref());
+fn to_result(result: v1::QuotaResult) -> ResponseEntryData {
+    let (error_code, error_message) = to_api_error(result.refused.as_ref());
     let part = |part: v1::QuotaEntityPart| EntityData {
         entity_type: part.kind,
         entity_name: part.name,
@@ -60,7 +60,10 @@ fn result(result: v1::QuotaResult) -> ResponseEntryData {
     }
 }
 
-fn all(request: &AlterClientQuotasRequest, (code, message): &Told) -> AlterClientQuotasResponse {
+fn error_response(
+    request: &AlterClientQuotasRequest,
+    (code, message): &ApiError,
+) -> AlterClientQuotasResponse {
     let entries = request.entries.iter().map(|entry| ResponseEntryData {
         error_code: *code,
         error_message: message.clone(),
@@ -72,8 +75,8 @@ fn all(request: &AlterClientQuotasRequest, (code, message): &Told) -> AlterClien
     }
 }
 
-impl Refusable for AlterClientQuotasRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<AlterClientQuotasResponse> {
-        Some(all(self, &(code, None)))
+impl ErrorResponse for AlterClientQuotasRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<AlterClientQuotasResponse> {
+        Some(error_response(self, &(code, None)))
     }
 }

@@ -12,12 +12,12 @@ use wire::messages::alter_user_scram_credentials::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
 
-use super::{Told, carry_out, told};
-use crate::handlers::call::{Call, Refusable};
+use super::{ApiError, forward_and_wait, to_api_error};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Answers the request.
-pub async fn answer(
-    call: Call,
+pub async fn handle(
+    ctx: RequestContext,
     request: AlterUserScramCredentialsRequest,
 ) -> AlterUserScramCredentialsResponse {
     let deletion = |deletion: &ScramCredentialDeletion| v1::ScramDeletion {
@@ -25,39 +25,39 @@ pub async fn answer(
         mechanism: deletion.mechanism.into(),
     };
     let command = v1::AlterUserScramCredentialsRequest {
-        caller: Some(call.caller()),
+        caller: Some(ctx.caller()),
         deletions: request.deletions.iter().map(deletion).collect(),
-        upsertions: request.upsertions.iter().map(upsertion).collect(),
+        upsertions: request.upsertions.iter().map(to_upsertion).collect(),
     };
     let visible_at = |reply: &v1::AlterUserScramCredentialsReply| reply.visible_at;
-    match carry_out(&call, command, visible_at).await {
-        Ok(reply) => results(
+    match forward_and_wait(&ctx, command, visible_at).await {
+        Ok(reply) => build_response(
             reply
                 .users
                 .into_iter()
-                .map(|result| (told(result.refused.as_ref()), result.user)),
+                .map(|result| (to_api_error(result.refused.as_ref()), result.user)),
         ),
-        Err(why) => all(&request, &why),
+        Err(error) => error_response(&request, &error),
     }
 }
 
 /// Without a password, or by a mechanism that does not exist, there are no keys: the controller refuses that.
-fn upsertion(given: &ScramCredentialUpsertion) -> v1::ScramUpsertion {
+fn to_upsertion(provided: &ScramCredentialUpsertion) -> v1::ScramUpsertion {
     let mechanism =
-        ScramMechanism::from_number(given.mechanism).filter(|_| !given.salted_password.is_empty());
-    let keys = mechanism.map(|mechanism| sasl::scram_keys(mechanism, &given.salted_password));
+        ScramMechanism::from_number(provided.mechanism).filter(|_| !provided.salted_password.is_empty());
+    let keys = mechanism.map(|mechanism| sasl::scram_keys(mechanism, &provided.salted_password));
     let (stored_key, server_key) = keys.unwrap_or_default();
     v1::ScramUpsertion {
-        user: given.name.clone(),
-        mechanism: given.mechanism.into(),
-        iterations: given.iterations,
-        salt: given.salt.clone(),
+        user: provided.name.clone(),
+        mechanism: provided.mechanism.into(),
+        iterations: provided.iterations,
+        salt: provided.salt.clone(),
         stored_key,
         server_key,
     }
 }
 
-fn results(told: impl Iterator<Item = (Told, String)>) -> AlterUserScramCredentialsResponse {
+fn build_response(told: impl Iterator<Item = (ApiError, String)>) -> AlterUserScramCredentialsResponse {
     let results = told.map(
         |((error_code, error_message), user)| AlterUserScramCredentialsResult {
             user,
@@ -72,15 +72,22 @@ fn results(told: impl Iterator<Item = (Told, String)>) -> AlterUserScramCredenti
 }
 
 /// Every user once, however often he is in the request.
-fn all(request: &AlterUserScramCredentialsRequest, why: &Told) -> AlterUserScramCredentialsResponse {
+fn error_response(
+    request: &AlterUserScramCredentialsRequest,
+    error: &ApiError,
+) -> AlterUserScramCredentialsResponse {
     let deleted = request.deletions.iter().map(|deletion| &deletion.name);
     let upserted = request.upsertions.iter().map(|upsertion| &upsertion.name);
     let users: BTreeSet<&String> = deleted.chain(upserted).collect();
-    results(users.into_iter().map(|user| (why.clone(), user.clone())))
+    build_response(users.into_iter().map(|user| (error.clone(), user.clone())))
 }
 
-impl Refusable for AlterUserScramCredentialsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<AlterUserScramCredentialsResponse> {
-        Some(all(self, &(code, None)))
+impl ErrorResponse for AlterUserScramCredentialsRequest {
+    fn error_response(
+        &self,
+        _: &RequestContext,
+        code: ErrorCode,
+    ) -> Option<AlterUserScramCredentialsResponse> {
+        Some(error_response(self, &(code, None)))
     }
 }

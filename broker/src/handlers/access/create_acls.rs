@@ -6,11 +6,11 @@ use millrace_proto::v1;
 use wire::ErrorCode;
 use wire::messages::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse};
 
-use super::{Told, UNKNOWN, carry_out, told};
-use crate::handlers::call::{Call, Refusable};
+use super::{ApiError, UNKNOWN, forward_and_wait, to_api_error};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Whether the request has a number that stands for no word at all.
-pub fn names_the_unknown(request: &CreateAclsRequest) -> bool {
+pub fn has_unknown_enum(request: &CreateAclsRequest) -> bool {
     request.creations.iter().any(|acl| {
         let numbers = [
             acl.resource_type,
@@ -23,32 +23,39 @@ pub fn names_the_unknown(request: &CreateAclsRequest) -> bool {
 }
 
 /// Answers the request.
-pub async fn answer(call: Call, request: CreateAclsRequest) -> CreateAclsResponse {
+pub async fn handle(ctx: RequestContext, request: CreateAclsRequest) -> CreateAclsResponse {
     let command = v1::CreateAclsRequest {
-        caller: Some(call.caller()),
-        acls: request.creations.iter().map(acl).collect(),
+        caller: Some(ctx.caller()),
+        acls: request.creations.iter().map(to_acl).collect(),
     };
-    match carry_out(&call, command, |reply: &v1::CreateAclsReply| reply.visible_at).await {
-        Ok(reply) => results(reply.acls.iter().map(|result| told(result.refused.as_ref()))),
+    match forward_and_wait(&ctx, command, |reply: &v1::CreateAclsReply| reply.visible_at).await {
+        Ok(reply) => build_response(
+            reply
+                .acls
+                .iter()
+                .map(|result| to_api_error(result.refused.as_ref())),
+        ),
         // A rule about anything spoils the request; Kafka fails then, and has no words for it.
-        Err((ErrorCode::INVALID_REQUEST, _)) => all(&request, &(ErrorCode::UNKNOWN_SERVER_ERROR, None)),
-        Err(why) => all(&request, &why),
+        Err((ErrorCode::INVALID_REQUEST, _)) => {
+            error_response(&request, &(ErrorCode::UNKNOWN_SERVER_ERROR, None))
+        }
+        Err(error) => error_response(&request, &error),
     }
 }
 
-fn acl(given: &AclCreation) -> v1::Acl {
+fn to_acl(provided: &AclCreation) -> v1::Acl {
     v1::Acl {
-        resource_type: given.resource_type.into(),
-        pattern_type: given.resource_pattern_type.into(),
-        name: given.resource_name.clone(),
-        principal: given.principal.clone(),
-        host: given.host.clone(),
-        operation: given.operation.into(),
-        permission: given.permission_type.into(),
+        resource_type: provided.resource_type.into(),
+        pattern_type: provided.resource_pattern_type.into(),
+        name: provided.resource_name.clone(),
+        principal: provided.principal.clone(),
+        host: provided.host.clone(),
+        operation: provided.operation.into(),
+        permission: provided.permission_type.into(),
     }
 }
 
-fn results(told: impl Iterator<Item = Told>) -> CreateAclsResponse {
+fn build_response(told: impl Iterator<Item = ApiError>) -> CreateAclsResponse {
     let results = told.map(|(error_code, error_message)| AclCreationResult {
         error_code,
         // Of success an empty text, as in Kafka.
@@ -60,12 +67,12 @@ fn results(told: impl Iterator<Item = Told>) -> CreateAclsResponse {
     }
 }
 
-fn all(request: &CreateAclsRequest, why: &Told) -> CreateAclsResponse {
-    results(request.creations.iter().map(|_| why.clone()))
+fn error_response(request: &CreateAclsRequest, error: &ApiError) -> CreateAclsResponse {
+    build_response(request.creations.iter().map(|_| error.clone()))
 }
 
-impl Refusable for CreateAclsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<CreateAclsResponse> {
-        Some(all(self, &(code, None)))
+impl ErrorResponse for CreateAclsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<CreateAclsResponse> {
+        Some(error_response(self, &(code, None)))
     }
 }

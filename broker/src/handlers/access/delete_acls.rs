@@ -8,11 +8,11 @@ use wire::messages::delete_acls::{
     DeleteAclsFilter, DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest, DeleteAclsResponse,
 };
 
-use super::{Told, UNKNOWN, carry_out, told};
-use crate::handlers::call::{Call, Refusable};
+use super::{ApiError, UNKNOWN, forward_and_wait, to_api_error};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Whether the request has a number that stands for no word at all.
-pub fn names_the_unknown(request: &DeleteAclsRequest) -> bool {
+pub fn has_unknown_enum(request: &DeleteAclsRequest) -> bool {
     request.filters.iter().any(|filter| {
         let numbers = [
             filter.resource_type_filter,
@@ -25,42 +25,42 @@ pub fn names_the_unknown(request: &DeleteAclsRequest) -> bool {
 }
 
 /// Answers the request.
-pub async fn answer(call: Call, request: DeleteAclsRequest) -> DeleteAclsResponse {
+pub async fn handle(ctx: RequestContext, request: DeleteAclsRequest) -> DeleteAclsResponse {
     let command = v1::DeleteAclsRequest {
-        caller: Some(call.caller()),
-        filters: request.filters.iter().map(filter).collect(),
+        caller: Some(ctx.caller()),
+        filters: request.filters.iter().map(to_filter).collect(),
     };
-    match carry_out(&call, command, |reply: &v1::DeleteAclsReply| reply.visible_at).await {
+    match forward_and_wait(&ctx, command, |reply: &v1::DeleteAclsReply| reply.visible_at).await {
         Ok(reply) => DeleteAclsResponse {
-            filter_results: reply.filters.into_iter().map(result).collect(),
+            filter_results: reply.filters.into_iter().map(to_result).collect(),
             ..Default::default()
         },
-        Err(why) => all(&request, &why),
+        Err(error) => error_response(&request, &error),
     }
 }
 
-fn filter(given: &DeleteAclsFilter) -> v1::AclFilter {
+fn to_filter(provided: &DeleteAclsFilter) -> v1::AclFilter {
     v1::AclFilter {
-        resource_type: given.resource_type_filter.into(),
-        pattern_type: given.pattern_type_filter.into(),
-        name: given.resource_name_filter.clone(),
-        principal: given.principal_filter.clone(),
-        host: given.host_filter.clone(),
-        operation: given.operation.into(),
-        permission: given.permission_type.into(),
+        resource_type: provided.resource_type_filter.into(),
+        pattern_type: provided.pattern_type_filter.into(),
+        name: provided.resource_name_filter.clone(),
+        principal: provided.principal_filter.clone(),
+        host: provided.host_filter.clone(),
+        operation: provided.operation.into(),
+        permission: provided.permission_type.into(),
     }
 }
 
-fn result(deleted: v1::DeletedAcls) -> DeleteAclsFilterResult {
-    let (error_code, error_message) = told(deleted.refused.as_ref());
+fn to_result(deleted: v1::DeletedAcls) -> DeleteAclsFilterResult {
+    let (error_code, error_message) = to_api_error(deleted.refused.as_ref());
     DeleteAclsFilterResult {
         error_code,
         error_message,
-        matching_acls: deleted.acls.into_iter().map(gone).collect(),
+        matching_acls: deleted.acls.into_iter().map(to_matching_acl).collect(),
     }
 }
 
-fn gone(acl: v1::Acl) -> DeleteAclsMatchingAcl {
+fn to_matching_acl(acl: v1::Acl) -> DeleteAclsMatchingAcl {
     // What a controller tells was a byte when it came there.
     let number = |number: i32| i8::try_from(number).unwrap_or(UNKNOWN);
     DeleteAclsMatchingAcl {
@@ -76,7 +76,7 @@ fn gone(acl: v1::Acl) -> DeleteAclsMatchingAcl {
     }
 }
 
-fn all(request: &DeleteAclsRequest, (code, message): &Told) -> DeleteAclsResponse {
+fn error_response(request: &DeleteAclsRequest, (code, message): &ApiError) -> DeleteAclsResponse {
     let results = request.filters.iter().map(|_| DeleteAclsFilterResult {
         error_code: *code,
         error_message: message.clone(),
@@ -88,8 +88,8 @@ fn all(request: &DeleteAclsRequest, (code, message): &Told) -> DeleteAclsRespons
     }
 }
 
-impl Refusable for DeleteAclsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DeleteAclsResponse> {
-        Some(all(self, &(code, None)))
+impl ErrorResponse for DeleteAclsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DeleteAclsResponse> {
+        Some(error_response(self, &(code, None)))
     }
 }

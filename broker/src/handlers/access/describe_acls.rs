@@ -6,12 +6,12 @@ use wire::messages::describe_acls::{
     AclDescription, DescribeAclsRequest, DescribeAclsResource, DescribeAclsResponse,
 };
 
-use super::{Told, UNKNOWN, hidden};
+use super::{ApiError, UNKNOWN, check_cluster_access};
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Whether the request has a number that stands for no word at all.
-pub fn names_the_unknown(request: &DescribeAclsRequest) -> bool {
+pub fn has_unknown_enum(request: &DescribeAclsRequest) -> bool {
     let numbers = [
         request.resource_type_filter,
         request.pattern_type_filter,
@@ -22,44 +22,47 @@ pub fn names_the_unknown(request: &DescribeAclsRequest) -> bool {
 }
 
 /// Answers the request, off the threads that serve sockets: a hundred thousand rules take their time.
-pub async fn answer(call: Call, request: DescribeAclsRequest) -> DescribeAclsResponse {
-    let answering = tokio::task::spawn_blocking(move || describe(&call, &request)).await;
-    answering.unwrap_or_else(|_| refused((errors::CRASHED, None)))
+pub async fn handle(ctx: RequestContext, request: DescribeAclsRequest) -> DescribeAclsResponse {
+    let task = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
+    task.unwrap_or_else(|_| error_response((errors::HANDLER_PANICKED, None)))
 }
 
-fn describe(call: &Call, request: &DescribeAclsRequest) -> DescribeAclsResponse {
-    if call.node.settings.authorizer.is_none() {
-        let why = "no authorizer is configured: authorizer.class.name";
-        return refused((ErrorCode::SECURITY_DISABLED, Some(why.to_owned())));
+fn describe(ctx: &RequestContext, request: &DescribeAclsRequest) -> DescribeAclsResponse {
+    if ctx.node.settings.authorizer.is_none() {
+        let error = "no authorizer is configured: authorizer.class.name";
+        return error_response((ErrorCode::SECURITY_DISABLED, Some(error.to_owned())));
     }
-    if let Some(why) = hidden(call, Operation::Describe) {
-        return refused(why);
+    if let Some(error) = check_cluster_access(ctx, Operation::Describe) {
+        return error_response(error);
     }
-    let words = AclFilter::from_numbers(
+    let enums = AclFilter::from_numbers(
         request.resource_type_filter,
         request.pattern_type_filter,
         request.operation,
         request.permission_type,
     );
-    let filter = words.map(|words| AclFilter {
+    let filter = enums.map(|enums| AclFilter {
         name: request.resource_name_filter.clone(),
         principal: request.principal_filter.clone(),
         host: request.host_filter.clone(),
-        ..words
+        ..enums
     });
     let mut resources: Vec<DescribeAclsResource> = Vec::new();
     // With a word that does not exist there is no rule.
     for acl in filter
         .iter()
-        .flat_map(|filter| call.image.security.acls.matching(filter))
+        .flat_map(|filter| ctx.image.security.acls.matching(filter))
     {
-        match resources.last_mut().filter(|resource| is_about(resource, acl)) {
-            Some(resource) => resource.acls.push(described(acl)),
+        match resources
+            .last_mut()
+            .filter(|resource| matches_resource(resource, acl))
+        {
+            Some(resource) => resource.acls.push(describe_entry(acl)),
             None => resources.push(DescribeAclsResource {
                 resource_type: acl.resource_type.number(),
                 resource_name: acl.name.clone(),
                 pattern_type: acl.pattern_type.number(),
-                acls: vec![described(acl)],
+                acls: vec![describe_entry(acl)],
             }),
         }
     }
@@ -69,13 +72,13 @@ fn describe(call: &Call, request: &DescribeAclsRequest) -> DescribeAclsResponse 
     }
 }
 
-fn is_about(resource: &DescribeAclsResource, acl: &Acl) -> bool {
+fn matches_resource(resource: &DescribeAclsResource, acl: &Acl) -> bool {
     resource.resource_type == acl.resource_type.number()
         && resource.pattern_type == acl.pattern_type.number()
         && resource.resource_name == acl.name
 }
 
-fn described(acl: &Acl) -> AclDescription {
+fn describe_entry(acl: &Acl) -> AclDescription {
     AclDescription {
         principal: acl.principal.clone(),
         host: acl.host.clone(),
@@ -84,7 +87,7 @@ fn described(acl: &Acl) -> AclDescription {
     }
 }
 
-fn refused((error_code, error_message): Told) -> DescribeAclsResponse {
+fn error_response((error_code, error_message): ApiError) -> DescribeAclsResponse {
     DescribeAclsResponse {
         error_code,
         error_message,
@@ -92,8 +95,8 @@ fn refused((error_code, error_message): Told) -> DescribeAclsResponse {
     }
 }
 
-impl Refusable for DescribeAclsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DescribeAclsResponse> {
-        Some(refused((code, None)))
+impl ErrorResponse for DescribeAclsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeAclsResponse> {
+        Some(error_response((code, None)))
     }
 }

@@ -9,8 +9,8 @@ use wire::messages::describe_client_quotas::{
     ValueData,
 };
 
-use super::{Told, hidden};
-use crate::handlers::call::{Call, Refusable};
+use super::{ApiError, check_cluster_access};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Kafka's number for a part with a certain name.
 const EXACT: i8 = 0;
@@ -20,78 +20,89 @@ const DEFAULT: i8 = 1;
 const ANY: i8 = 2;
 
 /// What a part of an entity must be.
-enum Wanted {
-    This(EntityName),
+enum EntityMatch {
+    Exact(EntityName),
     Any,
     /// It names what cannot be there.
-    Nothing,
+    Never,
 }
 
 /// Answers the request.
-pub fn answer(call: &Call, request: &DescribeClientQuotasRequest) -> DescribeClientQuotasResponse {
-    if let Some(why) = hidden(call, Operation::DescribeConfigs) {
-        return refused(why);
+pub fn handle(ctx: &RequestContext, request: &DescribeClientQuotasRequest) -> DescribeClientQuotasResponse {
+    if let Some(error) = check_cluster_access(ctx, Operation::DescribeConfigs) {
+        return error_response(error);
     }
-    let wanted = match read(&request.components) {
-        Ok(wanted) => wanted,
-        Err((code, why)) => return refused((code, Some(why))),
+    let filter = match parse_filter(&request.components) {
+        Ok(filter) => filter,
+        Err((code, error)) => return error_response((code, Some(error))),
     };
-    let held = call.image.security.quotas.iter();
-    let found = held.filter(|(entity, _)| is_wanted(entity, &wanted, request.strict));
+    let stored = ctx.image.security.quotas.iter();
+    let found = stored.filter(|(entity, _)| matches_filter(entity, &filter, request.strict));
     DescribeClientQuotasResponse {
-        entries: Some(found.map(|(entity, limits)| described(entity, limits)).collect()),
+        entries: Some(
+            found
+                .map(|(entity, limits)| describe_entry(entity, limits))
+                .collect(),
+        ),
         ..Default::default()
     }
 }
 
-fn read(components: &[ComponentData]) -> Result<BTreeMap<EntityKind, Wanted>, (ErrorCode, String)> {
-    let invalid = |why: String| Err((ErrorCode::INVALID_REQUEST, why));
-    let mut wanted = BTreeMap::new();
+fn parse_filter(
+    components: &[ComponentData],
+) -> Result<BTreeMap<EntityKind, EntityMatch>, (ErrorCode, String)> {
+    let invalid = |error: String| Err((ErrorCode::INVALID_REQUEST, error));
+    let mut filter = BTreeMap::new();
     let mut seen = BTreeSet::new();
     for component in components {
-        let (word, name) = (&component.entity_type, component.r#match.as_deref());
-        if word.is_empty() {
+        let (entity_type, name) = (&component.entity_type, component.r#match.as_deref());
+        if entity_type.is_empty() {
             return invalid("a part of the filter does not say of what".to_owned());
         }
-        if !seen.insert(word) {
-            return invalid(format!("{word:?} is given more than once"));
+        if !seen.insert(entity_type) {
+            return invalid(format!("{entity_type:?} is given more than once"));
         }
-        let kind = EntityKind::from_name(word).ok_or_else(|| {
-            let why = format!("{word:?} is nothing that a quota is for: give user, client-id or ip");
-            (ErrorCode::UNSUPPORTED_VERSION, why)
+        let kind = EntityKind::from_name(entity_type).ok_or_else(|| {
+            let error = format!("{entity_type:?} is nothing that a quota is for: give user, client-id or ip");
+            (ErrorCode::UNSUPPORTED_VERSION, error)
         })?;
         let part = match (component.match_type, name) {
-            (EXACT, Some(name)) if kind == EntityKind::Ip => {
-                canonical_ip(name).map_or(Wanted::Nothing, |name| Wanted::This(EntityName::Named(name)))
+            (EXACT, Some(name)) if kind == EntityKind::Ip => canonical_ip(name)
+                .map_or(EntityMatch::Never, |name| {
+                    EntityMatch::Exact(EntityName::Named(name))
+                }),
+            (EXACT, Some(name)) => EntityMatch::Exact(EntityName::Named(name.to_owned())),
+            (DEFAULT, None) => EntityMatch::Exact(EntityName::Default),
+            (ANY, None) => EntityMatch::Any,
+            (EXACT, None) => return invalid(format!("{entity_type}: a name is missing")),
+            (DEFAULT | ANY, Some(_)) => return invalid(format!("{entity_type}: there is a name too much")),
+            (unknown, _) => {
+                return invalid(format!(
+                    "{entity_type}: there is no way {unknown} to compare names"
+                ));
             }
-            (EXACT, Some(name)) => Wanted::This(EntityName::Named(name.to_owned())),
-            (DEFAULT, None) => Wanted::This(EntityName::Default),
-            (ANY, None) => Wanted::Any,
-            (EXACT, None) => return invalid(format!("{word}: a name is missing")),
-            (DEFAULT | ANY, Some(_)) => return invalid(format!("{word}: there is a name too much")),
-            (odd, _) => return invalid(format!("{word}: there is no way {odd} to compare names")),
         };
-        wanted.insert(kind, part);
+        filter.insert(kind, part);
     }
-    match wanted.contains_key(&EntityKind::Ip) && wanted.len() > 1 {
+    match filter.contains_key(&EntityKind::Ip) && filter.len() > 1 {
         true => invalid("an ip goes with no user and no client-id".to_owned()),
-        false => Ok(wanted),
+        false => Ok(filter),
     }
 }
 
 /// Every part that is asked for must be there; strictly, no other may.
-fn is_wanted(entity: &QuotaEntity, wanted: &BTreeMap<EntityKind, Wanted>, is_strict: bool) -> bool {
+fn matches_filter(entity: &QuotaEntity, filter: &BTreeMap<EntityKind, EntityMatch>, is_strict: bool) -> bool {
     EntityKind::ALL
         .into_iter()
-        .all(|kind| match (wanted.get(&kind), entity.component(kind)) {
-            (Some(Wanted::This(name)), Some(held)) => name == held,
-            (Some(Wanted::Any), Some(_)) | (None, None) => true,
+        .all(|kind| match (filter.get(&kind), entity.component(kind)) {
+            (Some(EntityMatch::Exact(name)), Some(stored)) => name == stored,
+            (Some(EntityMatch::Any), Some(_)) | (None, None) => true,
             (Some(_), _) => false,
             (None, Some(_)) => !is_strict,
         })
 }
 
-fn described(entity: &QuotaEntity, limits: &BTreeMap<QuotaKey, Rate>) -> EntryData {
+fn describe_entry(entity: &QuotaEntity, limits: &BTreeMap<QuotaKey, Rate>) -> EntryData {
     let parts = EntityKind::ALL.into_iter().filter_map(|kind| {
         Some(EntityData {
             entity_type: kind.name().to_owned(),
@@ -111,7 +122,7 @@ fn described(entity: &QuotaEntity, limits: &BTreeMap<QuotaKey, Rate>) -> EntryDa
     }
 }
 
-fn refused((error_code, error_message): Told) -> DescribeClientQuotasResponse {
+fn error_response((error_code, error_message): ApiError) -> DescribeClientQuotasResponse {
     DescribeClientQuotasResponse {
         error_code,
         error_message,
@@ -120,8 +131,8 @@ fn refused((error_code, error_message): Told) -> DescribeClientQuotasResponse {
     }
 }
 
-impl Refusable for DescribeClientQuotasRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DescribeClientQuotasResponse> {
-        Some(refused((code, None)))
+impl ErrorResponse for DescribeClientQuotasRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeClientQuotasResponse> {
+        Some(error_response((code, None)))
     }
 }

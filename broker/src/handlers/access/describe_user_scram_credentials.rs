@@ -9,38 +9,43 @@ use wire::messages::describe_user_scram_credentials::{
     DescribeUserScramCredentialsResult,
 };
 
-use super::{Told, hidden};
-use crate::handlers::call::{Call, Refusable};
+use super::{ApiError, check_cluster_access};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Answers the request.
-pub fn answer(
-    call: &Call,
+pub fn handle(
+    ctx: &RequestContext,
     request: &DescribeUserScramCredentialsRequest,
 ) -> DescribeUserScramCredentialsResponse {
-    if let Some(why) = hidden(call, Operation::Describe) {
-        return refused(why);
+    if let Some(error) = check_cluster_access(ctx, Operation::Describe) {
+        return error_response(error);
     }
-    let held = &call.image.security.scram;
-    let asked = request.users.as_deref().unwrap_or_default();
-    let results = match asked {
+    let stored = &ctx.image.security.scram;
+    let requested = request.users.as_deref().unwrap_or_default();
+    let results = match requested {
         // Whoever names nobody means everybody.
-        [] => held.iter().map(|(user, held)| described(user, held)).collect(),
-        asked => {
-            let mut times: BTreeMap<&str, usize> = BTreeMap::new();
-            for user in asked {
-                *times.entry(&user.name).or_default() += 1;
+        [] => stored
+            .iter()
+            .map(|(user, stored)| describe_entry(user, stored))
+            .collect(),
+        requested => {
+            let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+            for user in requested {
+                *counts.entry(&user.name).or_default() += 1;
             }
-            let results = times.into_iter().map(|(user, times)| match held.for_user(user) {
-                _ if times > 1 => {
-                    let why = format!("{user:?} is asked for more than once");
-                    unknown(user, ErrorCode::DUPLICATE_RESOURCE, why)
-                }
-                Some(held) => described(user, held),
-                None => {
-                    let why = format!("{user:?} has no credential");
-                    unknown(user, ErrorCode::RESOURCE_NOT_FOUND, why)
-                }
-            });
+            let results = counts
+                .into_iter()
+                .map(|(user, counts)| match stored.for_user(user) {
+                    _ if counts > 1 => {
+                        let error = format!("{user:?} is asked for more than once");
+                        error_result(user, ErrorCode::DUPLICATE_RESOURCE, error)
+                    }
+                    Some(stored) => describe_entry(user, stored),
+                    None => {
+                        let error = format!("{user:?} has no credential");
+                        error_result(user, ErrorCode::RESOURCE_NOT_FOUND, error)
+                    }
+                });
             results.collect()
         }
     };
@@ -50,11 +55,11 @@ pub fn answer(
     }
 }
 
-fn described(
+fn describe_entry(
     user: &str,
-    held: &BTreeMap<ScramMechanism, ScramCredential>,
+    stored: &BTreeMap<ScramMechanism, ScramCredential>,
 ) -> DescribeUserScramCredentialsResult {
-    let infos = held.iter().map(|(mechanism, credential)| CredentialInfo {
+    let infos = stored.iter().map(|(mechanism, credential)| CredentialInfo {
         mechanism: mechanism.number(),
         iterations: credential.iterations,
     });
@@ -65,16 +70,16 @@ fn described(
     }
 }
 
-fn unknown(user: &str, error_code: ErrorCode, why: String) -> DescribeUserScramCredentialsResult {
+fn error_result(user: &str, error_code: ErrorCode, error: String) -> DescribeUserScramCredentialsResult {
     DescribeUserScramCredentialsResult {
         user: user.to_owned(),
         error_code,
-        error_message: Some(why),
+        error_message: Some(error),
         ..Default::default()
     }
 }
 
-fn refused((error_code, error_message): Told) -> DescribeUserScramCredentialsResponse {
+fn error_response((error_code, error_message): ApiError) -> DescribeUserScramCredentialsResponse {
     DescribeUserScramCredentialsResponse {
         error_code,
         error_message,
@@ -82,8 +87,12 @@ fn refused((error_code, error_message): Told) -> DescribeUserScramCredentialsRes
     }
 }
 
-impl Refusable for DescribeUserScramCredentialsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DescribeUserScramCredentialsResponse> {
-        Some(refused((code, None)))
+impl ErrorResponse for DescribeUserScramCredentialsRequest {
+    fn error_response(
+        &self,
+        _: &RequestContext,
+        code: ErrorCode,
+    ) -> Option<DescribeUserScramCredentialsResponse> {
+        Some(error_response((code, None)))
     }
 }

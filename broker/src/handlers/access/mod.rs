@@ -14,45 +14,45 @@ use metadata::access::Operation;
 use millrace_proto::v1::Refusal;
 use wire::ErrorCode;
 
-use crate::controllers::admin::Command;
+use crate::controllers::admin::ControllerRequest;
 use crate::errors;
-use crate::handlers::call::Call;
+use crate::handlers::call::RequestContext;
 
 /// How long the answer waits for this broker's own image: none of these requests names a time.
-const VISIBLE_WITHIN_MS: i32 = 10_000;
+const METADATA_WAIT_TIMEOUT_MS: i32 = 10_000;
 /// Kafka's number for a word that nobody knows: it ends the connection.
 const UNKNOWN: i8 = 0;
 
 /// A code, and the words that go with it.
-type Told = (ErrorCode, Option<String>);
+type ApiError = (ErrorCode, Option<String>);
 
 /// Has a command carried out, and waits until this broker shows what came of it.
-async fn carry_out<C: Command>(
-    call: &Call,
+async fn forward_and_wait<C: ControllerRequest>(
+    ctx: &RequestContext,
     command: C,
     visible_at: fn(&C::Reply) -> i64,
-) -> Result<C::Reply, Told> {
-    let reply = call.node.forward_timeless(command).await;
-    let reply = reply.map_err(|why| (errors::of_unforwarded(why), Some(why.to_string())))?;
+) -> Result<C::Reply, ApiError> {
+    let reply = ctx.node.forward_with_default_timeout(command).await;
+    let reply = reply.map_err(|error| (errors::code_for_forward_error(error), Some(error.to_string())))?;
     if let Some(refusal) = C::refusal(&reply) {
-        return Err(told(Some(refusal)));
+        return Err(to_api_error(Some(refusal)));
     }
-    call.node
-        .until_visible(visible_at(&reply), VISIBLE_WITHIN_MS)
+    ctx.node
+        .wait_until_visible(visible_at(&reply), METADATA_WAIT_TIMEOUT_MS)
         .await;
     Ok(reply)
 }
 
 /// What a client is told of the outcome of one thing that he asked for.
-fn told(refused: Option<&Refusal>) -> Told {
-    match refused {
+fn to_api_error(rejected: Option<&Refusal>) -> ApiError {
+    match rejected {
         None => (ErrorCode::NONE, None),
-        Some(refusal) => (errors::of_refusal(refusal), Some(refusal.message.clone())),
+        Some(refusal) => (errors::code_for_refusal(refusal), Some(refusal.message.clone())),
     }
 }
 
 /// Why a client may not see what the cluster holds, if he may not.
-fn hidden(call: &Call, operation: Operation) -> Option<Told> {
-    let why = || format!("{operation} on the cluster is needed");
-    (!call.may_on_cluster(operation)).then(|| (ErrorCode::CLUSTER_AUTHORIZATION_FAILED, Some(why())))
+fn check_cluster_access(ctx: &RequestContext, operation: Operation) -> Option<ApiError> {
+    let error = || format!("{operation} on the cluster is needed");
+    (!ctx.authorize_cluster(operation)).then(|| (ErrorCode::CLUSTER_AUTHORIZATION_FAILED, Some(error())))
 }

@@ -16,32 +16,32 @@ use wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDirsResponse,
 };
 
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::node::Node;
-use crate::storage::hosted::NotHere;
+use crate::storage::hosted::PartitionUnavailable;
 use crate::{errors, mover};
 
 /// Answers the request.
-pub async fn answer(call: Call, request: AlterReplicaLogDirsRequest) -> AlterReplicaLogDirsResponse {
-    if !call.may_on_cluster(Operation::Alter) {
-        return each(&request, |_, _, _| ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+pub async fn handle(ctx: RequestContext, request: AlterReplicaLogDirsRequest) -> AlterReplicaLogDirsResponse {
+    if !ctx.authorize_cluster(Operation::Alter) {
+        return build_response(&request, |_, _, _| ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let (node, image, asked) = (Arc::clone(&call.node), Arc::clone(&call.image), request.clone());
-    let answered = tokio::task::spawn_blocking(move || {
-        each(&asked, |topic, partition, path| {
-            let accepted = accept(&node, &image, topic, partition, Path::new(path));
+    let (node, image, requested) = (Arc::clone(&ctx.node), Arc::clone(&ctx.image), request.clone());
+    let responses = tokio::task::spawn_blocking(move || {
+        build_response(&requested, |topic, partition, path| {
+            let accepted = start_move(&node, &image, topic, partition, Path::new(path));
             accepted.err().unwrap_or(ErrorCode::NONE)
         })
     });
-    (answered.await).unwrap_or_else(|_| each(&request, |_, _, _| errors::CRASHED))
+    (responses.await).unwrap_or_else(|_| build_response(&request, |_, _, _| errors::HANDLER_PANICKED))
 }
 
-fn accept(node: &Node, image: &Image, topic: &str, partition: i32, path: &Path) -> Result<(), ErrorCode> {
-    let to = node.dirs.at(path).ok_or(ErrorCode::LOG_DIR_NOT_FOUND)?;
-    if node.dirs.has_failed(to) {
+fn start_move(node: &Node, image: &Image, topic: &str, partition: i32, path: &Path) -> Result<(), ErrorCode> {
+    let to = node.dirs.find_by_path(path).ok_or(ErrorCode::LOG_DIR_NOT_FOUND)?;
+    if node.dirs.is_offline(to) {
         return Err(ErrorCode::KAFKA_STORAGE_ERROR);
     }
-    if node.cordoned(image).contains(&to) {
+    if node.cordoned_dirs(image).contains(&to) {
         return Err(ErrorCode::INVALID_REPLICA_ASSIGNMENT);
     }
     let index = PartitionIndex(partition);
@@ -51,45 +51,45 @@ fn accept(node: &Node, image: &Image, topic: &str, partition: i32, path: &Path) 
     });
     let found = id.and_then(|id| Some((id, image.partition(id)?)));
     let (id, state) = found.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
-    let hosted = node
+    let handle = node
         .partitions
         .find(id, state, node.id)
-        .map_err(|why| match why {
-            NotHere::Unopened => ErrorCode::KAFKA_STORAGE_ERROR,
-            NotHere::Unknown => {
-                node.moves.wish_for_later(id, to);
+        .map_err(|reason| match reason {
+            PartitionUnavailable::LogOffline => ErrorCode::KAFKA_STORAGE_ERROR,
+            PartitionUnavailable::NotHosted => {
+                node.moves.defer(id, to);
                 ErrorCode::REPLICA_NOT_AVAILABLE
             }
         })?;
-    if node.dirs.has_failed(hosted.dir()) {
+    if node.dirs.is_offline(handle.dir()) {
         return Err(ErrorCode::KAFKA_STORAGE_ERROR);
     }
-    if !LogDir::fits_future_suffix(&hosted.name) {
+    if !LogDir::fits_future_suffix(&handle.name) {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
     }
-    mover::accept(node, &hosted, to).map_err(|fault| {
+    mover::start_move(node, &handle, to).map_err(|fault| {
         node.dirs
-            .report(to, "a log cannot be moved", &hosted.name, &fault);
-        errors::of_fault(&fault)
+            .report_fault(to, "a log cannot be moved", &handle.name, &fault);
+        errors::code_for_fault(&fault)
     })
 }
 
 /// One answer for each partition; of several wishes for one the last counts.
-fn each(
+fn build_response(
     request: &AlterReplicaLogDirsRequest,
     outcome: impl Fn(&str, i32, &str) -> ErrorCode,
 ) -> AlterReplicaLogDirsResponse {
-    let mut wishes: BTreeMap<&str, BTreeMap<i32, &str>> = BTreeMap::new();
+    let mut assignments: BTreeMap<&str, BTreeMap<i32, &str>> = BTreeMap::new();
     for dir in &request.dirs {
         for topic in dir.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
             let partitions = topic
                 .partitions
                 .iter()
                 .map(|partition| (*partition, dir.path.as_str()));
-            wishes.entry(&topic.name).or_default().extend(partitions);
+            assignments.entry(&topic.name).or_default().extend(partitions);
         }
     }
-    let results = wishes.into_iter().map(|(topic, partitions)| {
+    let results = assignments.into_iter().map(|(topic, partitions)| {
         let partitions = partitions
             .into_iter()
             .map(|(partition, path)| AlterReplicaLogDirPartitionResult {
@@ -107,8 +107,8 @@ fn each(
     }
 }
 
-impl Refusable for AlterReplicaLogDirsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<AlterReplicaLogDirsResponse> {
-        Some(each(self, |_, _, _| code))
+impl ErrorResponse for AlterReplicaLogDirsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<AlterReplicaLogDirsResponse> {
+        Some(build_response(self, |_, _, _| code))
     }
 }

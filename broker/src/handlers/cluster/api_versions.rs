@@ -10,48 +10,49 @@ use wire::messages::api_versions::{
 };
 use wire::{ApiKey, ApiVersion, ErrorCode};
 
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// First version that carries the client's name, tagged fields and features.
-const WITH_NAMES: i16 = 3;
+const CLIENT_SOFTWARE_MIN_VERSION: i16 = 3;
 /// First version whose clients can read a feature that begins at level 0.
-const WITH_LEVEL_0: i16 = 4;
+const FEATURE_LEVEL_0_MIN_VERSION: i16 = 4;
 /// First version that carries the cluster and node that the client expects.
-const WITH_TARGET: i16 = 5;
+const TARGET_NODE_MIN_VERSION: i16 = 5;
 
 /// Answers a request of a version that is served; `served` is every API with a handler, by key.
-pub fn answer(
-    call: &Call,
+pub fn handle(
+    ctx: &RequestContext,
     request: &ApiVersionsRequest,
     served: impl Iterator<Item = ApiKey>,
 ) -> ApiVersionsResponse {
-    let v = call.version.0;
-    if v >= WITH_NAMES
-        && !(is_name(&request.client_software_name) && is_name(&request.client_software_version))
+    let version = ctx.version.0;
+    if version >= CLIENT_SOFTWARE_MIN_VERSION
+        && !(is_valid_software_name(&request.client_software_name)
+            && is_valid_software_name(&request.client_software_version))
     {
-        return refusal(ErrorCode::INVALID_REQUEST);
+        return error_response(ErrorCode::INVALID_REQUEST);
     }
-    if v >= WITH_TARGET {
+    if version >= TARGET_NODE_MIN_VERSION {
         if request.cluster_id.is_some() != (request.node_id != -1) {
-            return refusal(ErrorCode::INVALID_REQUEST);
+            return error_response(ErrorCode::INVALID_REQUEST);
         }
         if let Some(cluster) = &request.cluster_id
-            && (cluster != call.cluster_id() || request.node_id != call.node.id.0)
+            && (cluster != ctx.cluster_id() || request.node_id != ctx.node.id.0)
         {
-            return refusal(ErrorCode::REBOOTSTRAP_REQUIRED);
+            return error_response(ErrorCode::REBOOTSTRAP_REQUIRED);
         }
     }
     ApiVersionsResponse {
-        api_keys: ranges(served, |api| versions(api, &call.node.config)),
-        supported_features: supported(call),
-        finalized_features_epoch: call.image.next_offset.0 - 1,
-        finalized_features: finalized(call),
+        api_keys: version_ranges(served, |api| supported_versions(api, &ctx.node.config)),
+        supported_features: supported_features(ctx),
+        finalized_features_epoch: ctx.image.next_offset.0 - 1,
+        finalized_features: finalized_features(ctx),
         ..Default::default()
     }
 }
 
 /// The answer to a version that is not served, in the layout of version 0: how to ask again.
-pub fn ask_again() -> ApiVersionsResponse {
+pub fn unsupported_version_response() -> ApiVersionsResponse {
     let versions = ApiKey::ApiVersions.versions();
     ApiVersionsResponse {
         error_code: ErrorCode::UNSUPPORTED_VERSION,
@@ -65,15 +66,15 @@ pub fn ask_again() -> ApiVersionsResponse {
 }
 
 /// The answer where nothing else is served.
-pub fn alone() -> ApiVersionsResponse {
+pub fn api_versions_only_response() -> ApiVersionsResponse {
     ApiVersionsResponse {
-        api_keys: ranges([ApiKey::ApiVersions].into_iter(), ApiKey::stable_versions),
+        api_keys: version_ranges([ApiKey::ApiVersions].into_iter(), ApiKey::stable_versions),
         ..Default::default()
     }
 }
 
 /// The versions of an API that this broker serves.
-pub fn versions(api: ApiKey, config: &NodeConfig) -> RangeInclusive<ApiVersion> {
+pub fn supported_versions(api: ApiKey, config: &NodeConfig) -> RangeInclusive<ApiVersion> {
     let (stable, all) = (api.stable_versions(), api.versions());
     match stable != all && config.boolean("unstable.api.versions.enable") {
         true => all,
@@ -82,7 +83,7 @@ pub fn versions(api: ApiKey, config: &NodeConfig) -> RangeInclusive<ApiVersion> 
 }
 
 /// What is said of each API that is served.
-pub fn ranges(
+pub fn version_ranges(
     served: impl Iterator<Item = ApiKey>,
     versions: impl Fn(ApiKey) -> RangeInclusive<ApiVersion>,
 ) -> Vec<ApiVersionRange> {
@@ -105,10 +106,10 @@ pub fn ranges(
         .collect()
 }
 
-fn supported(call: &Call) -> Vec<SupportedFeatureKey> {
+fn supported_features(ctx: &RequestContext) -> Vec<SupportedFeatureKey> {
     metadata::feature::supported_features()
         .into_iter()
-        .filter(|(_, levels)| levels.min != 0 || call.version.0 >= WITH_LEVEL_0)
+        .filter(|(_, levels)| levels.min != 0 || ctx.version.0 >= FEATURE_LEVEL_0_MIN_VERSION)
         .map(|(name, levels)| SupportedFeatureKey {
             name,
             min_version: levels.min,
@@ -117,8 +118,8 @@ fn supported(call: &Call) -> Vec<SupportedFeatureKey> {
         .collect()
 }
 
-fn finalized(call: &Call) -> Vec<FinalizedFeatureKey> {
-    let features = call.image.features.iter().filter(|(_, level)| **level != 0);
+fn finalized_features(ctx: &RequestContext) -> Vec<FinalizedFeatureKey> {
+    let features = ctx.image.features.iter().filter(|(_, level)| **level != 0);
     features
         .map(|(name, level)| FinalizedFeatureKey {
             name: name.clone(),
@@ -129,7 +130,7 @@ fn finalized(call: &Call) -> Vec<FinalizedFeatureKey> {
 }
 
 /// Letters and digits, with `-` and `.` between them.
-fn is_name(text: &str) -> bool {
+fn is_valid_software_name(text: &str) -> bool {
     let ends = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphanumeric);
     let bytes = text.as_bytes();
     let inner = bytes
@@ -138,16 +139,16 @@ fn is_name(text: &str) -> bool {
     ends(bytes.first()) && ends(bytes.last()) && inner
 }
 
-fn refusal(code: ErrorCode) -> ApiVersionsResponse {
+fn error_response(code: ErrorCode) -> ApiVersionsResponse {
     ApiVersionsResponse {
         error_code: code,
         ..Default::default()
     }
 }
 
-impl Refusable for ApiVersionsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<ApiVersionsResponse> {
-        Some(refusal(code))
+impl ErrorResponse for ApiVersionsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ApiVersionsResponse> {
+        Some(error_response(code))
     }
 }
 
@@ -158,10 +159,10 @@ mod tests {
     #[test]
     fn a_client_name_begins_and_ends_with_a_letter_or_digit() {
         for good in ["a", "A9", "a.b-c", "a--b", "9", &"a".repeat(5000)] {
-            assert!(is_name(good), "{good}");
+            assert!(is_valid_software_name(good), "{good}");
         }
         for bad in ["", "-a", "a-", ".a", "a.", " ", "a b", "a_b", "a/b", "é", "a\n"] {
-            assert!(!is_name(bad), "{bad}");
+            assert!(!is_valid_software_name(bad), "{bad}");
         }
     }
 }

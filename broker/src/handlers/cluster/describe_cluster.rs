@@ -10,34 +10,34 @@ use wire::messages::describe_cluster::{
     DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
 };
 
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::operations;
 
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
 /// Whether the answer would hold no broker, though it was asked for them.
-pub fn names_nobody(call: &Call, request: &DescribeClusterRequest) -> bool {
-    let asked = |broker: &Arc<Broker>| {
-        (!broker.fenced || request.include_fenced_brokers) && broker.endpoint(&call.listener).is_some()
+pub fn has_no_live_brokers(ctx: &RequestContext, request: &DescribeClusterRequest) -> bool {
+    let requested = |broker: &Arc<Broker>| {
+        (!broker.fenced || request.include_fenced_brokers) && broker.endpoint(&ctx.listener).is_some()
     };
-    request.endpoint_type == BROKERS && !call.image.brokers.values().any(asked)
+    request.endpoint_type == BROKERS && !ctx.image.brokers.values().any(requested)
 }
 
 /// Answers the request.
-pub fn answer(call: &Call, request: &DescribeClusterRequest) -> DescribeClusterResponse {
+pub fn handle(ctx: &RequestContext, request: &DescribeClusterRequest) -> DescribeClusterResponse {
     match request.endpoint_type {
         BROKERS => {}
-        CONTROLLERS => return refusal(request, call, ErrorCode::MISMATCHED_ENDPOINT_TYPE),
-        _ => return refusal(request, call, ErrorCode::UNSUPPORTED_ENDPOINT_TYPE),
+        CONTROLLERS => return error_response(request, ctx, ErrorCode::MISMATCHED_ENDPOINT_TYPE),
+        _ => return error_response(request, ctx, ErrorCode::UNSUPPORTED_ENDPOINT_TYPE),
     }
-    let brokers = call
+    let brokers = ctx
         .image
         .brokers
         .iter()
         .filter(|(_, broker)| !broker.fenced || request.include_fenced_brokers)
         .filter_map(|(id, broker)| {
-            let endpoint = broker.endpoint(&call.listener)?;
+            let endpoint = broker.endpoint(&ctx.listener)?;
             Some(DescribeClusterBroker {
                 broker_id: id.0,
                 host: endpoint.host.clone(),
@@ -49,19 +49,23 @@ pub fn answer(call: &Call, request: &DescribeClusterRequest) -> DescribeClusterR
         .collect();
     DescribeClusterResponse {
         endpoint_type: BROKERS,
-        cluster_id: call.cluster_id().to_owned(),
-        controller_id: call.any_live_broker(),
+        cluster_id: ctx.cluster_id().to_owned(),
+        controller_id: ctx.any_live_broker(),
         brokers,
         cluster_authorized_operations: if request.include_cluster_authorized_operations {
-            operations::of_cluster(call)
+            operations::for_cluster(ctx)
         } else {
-            operations::NOT_ASKED
+            operations::OMITTED
         },
         ..Default::default()
     }
 }
 
-fn refusal(request: &DescribeClusterRequest, call: &Call, code: ErrorCode) -> DescribeClusterResponse {
+fn error_response(
+    request: &DescribeClusterRequest,
+    ctx: &RequestContext,
+    code: ErrorCode,
+) -> DescribeClusterResponse {
     let message = match code {
         ErrorCode::MISMATCHED_ENDPOINT_TYPE => {
             "this is a broker's listener; ask for endpoint type 1".to_owned()
@@ -71,7 +75,7 @@ fn refusal(request: &DescribeClusterRequest, call: &Call, code: ErrorCode) -> De
         }
         other => other.to_string(),
     };
-    let _ = call;
+    let _ = ctx;
     DescribeClusterResponse {
         error_code: code,
         error_message: Some(message),
@@ -79,8 +83,8 @@ fn refusal(request: &DescribeClusterRequest, call: &Call, code: ErrorCode) -> De
     }
 }
 
-impl Refusable for DescribeClusterRequest {
-    fn refused(&self, call: &Call, code: ErrorCode) -> Option<DescribeClusterResponse> {
-        Some(refusal(self, call, code))
+impl ErrorResponse for DescribeClusterRequest {
+    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<DescribeClusterResponse> {
+        Some(error_response(self, ctx, code))
     }
 }

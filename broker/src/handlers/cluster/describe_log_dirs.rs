@@ -13,44 +13,50 @@ use wire::messages::describe_log_dirs::{
 };
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
-use crate::storage::cleaning::Uncleanables;
-use crate::storage::dirs::{DirIndex, Standing};
-use crate::storage::hosted::Hosted;
-use crate::storage::moves::Move;
+use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::storage::cleaning::UncleanableLogs;
+use crate::storage::dirs::{DirIndex, LogDirStatus};
+use crate::storage::hosted::PartitionHandle;
+use crate::storage::moves::LogMove;
 
 /// The partitions asked for; nothing is all of them.
-type Asked = Option<BTreeMap<String, BTreeSet<i32>>>;
+type RequestedPartitions = Option<BTreeMap<String, BTreeSet<i32>>>;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: DescribeLogDirsRequest) -> DescribeLogDirsResponse {
-    if !call.may_on_cluster(Operation::Describe) {
-        return refused(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+pub async fn handle(ctx: RequestContext, request: DescribeLogDirsRequest) -> DescribeLogDirsResponse {
+    if !ctx.authorize_cluster(Operation::Describe) {
+        return error_response(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let answering = tokio::task::spawn_blocking(move || describe(&call, &request)).await;
-    answering.unwrap_or_else(|_| refused(errors::CRASHED))
+    let task = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
+    task.unwrap_or_else(|_| error_response(errors::HANDLER_PANICKED))
 }
 
-fn describe(call: &Call, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {
-    let (standings, cordoned) = (call.node.dirs.standings(), call.node.cordoned(&call.image));
-    let (asked, tried, now) = (asked(request), tried(request), call.node.clock.wall());
+fn describe(ctx: &RequestContext, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {
+    let (statuses, cordoned) = (ctx.node.dirs.statuses(), ctx.node.cordoned_dirs(&ctx.image));
+    let (requested, tried, now) = (
+        requested_partitions(request),
+        proposed_retention(request),
+        ctx.node.clock.wall(),
+    );
     let mut by_dir: BTreeMap<DirIndex, BTreeMap<String, Vec<DescribeLogDirsPartition>>> = BTreeMap::new();
-    let moves = call.node.moves.all();
-    for hosted in call.node.partitions.all() {
-        let (topic, partition) = (&hosted.name.topic, hosted.name.partition);
-        let is_asked = |asked: &BTreeMap<String, BTreeSet<i32>>| {
-            asked
+    let moves = ctx.node.moves.all();
+    for handle in ctx.node.partitions.all() {
+        let (topic, partition) = (&handle.name.topic, handle.name.partition);
+        let is_requested = |requested: &BTreeMap<String, BTreeSet<i32>>| {
+            requested
                 .get(topic)
                 .is_some_and(|partitions| partitions.contains(&partition))
         };
-        if asked.as_ref().is_none_or(is_asked) {
-            let dir = hosted.dir();
-            let wish = moves.get(&hosted.id).filter(|wish| wish.to != dir);
-            let mut log = described(&hosted, &call.node.uncleanable);
-            let expiring = tried.and_then(|limits| hosted.log.expiring_bytes(limits, now).ok());
+        if requested.as_ref().is_none_or(is_requested) {
+            let dir = handle.dir();
+            let log_move = moves.get(&handle.id).filter(|log_move| log_move.to != dir);
+            let mut log = describe_entry(&handle, &ctx.node.uncleanable);
+            let expiring = tried.and_then(|limits| handle.log.expiring_bytes(limits, now).ok());
             log.expiring_bytes = expiring.and_then(|bytes| bytes.try_into().ok()).unwrap_or(-1);
             let logs = [(dir, log)].into_iter();
-            for (dir, log) in logs.chain(wish.map(|wish| (wish.to, future(&hosted, wish)))) {
+            for (dir, log) in
+                logs.chain(log_move.map(|log_move| (log_move.to, describe_future_log(&handle, log_move))))
+            {
                 by_dir
                     .entry(dir)
                     .or_default()
@@ -60,65 +66,66 @@ fn describe(call: &Call, request: &DescribeLogDirsRequest) -> DescribeLogDirsRes
             }
         }
     }
-    let results = standings
-        .into_iter()
-        .map(|(dir, standing)| DescribeLogDirsResult {
-            is_cordoned: cordoned.contains(&dir),
-            ..result(standing, by_dir.remove(&dir).unwrap_or_default())
-        });
+    let results = statuses.into_iter().map(|(dir, status)| DescribeLogDirsResult {
+        is_cordoned: cordoned.contains(&dir),
+        ..to_result(status, by_dir.remove(&dir).unwrap_or_default())
+    });
     DescribeLogDirsResponse {
         results: results.collect(),
         ..Default::default()
     }
 }
 
-fn asked(request: &DescribeLogDirsRequest) -> Asked {
+fn requested_partitions(request: &DescribeLogDirsRequest) -> RequestedPartitions {
     let topics = request.topics.as_ref()?;
-    let mut asked: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
+    let mut requested: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
     for topic in topics {
-        asked
+        requested
             .entry(topic.topic.clone())
             .or_default()
             .extend(topic.partitions.iter().copied());
     }
-    Some(asked)
+    Some(requested)
 }
 
-fn tried(request: &DescribeLogDirsRequest) -> Option<RetentionLimits> {
+fn proposed_retention(request: &DescribeLogDirsRequest) -> Option<RetentionLimits> {
     (-1 <= request.retention_ms.max(request.retention_bytes)).then(|| RetentionLimits {
         bytes: request.retention_bytes.try_into().ok(),
         ms: request.retention_ms.try_into().ok(),
     })
 }
 
-fn described(hosted: &Hosted, uncleanable: &Uncleanables) -> DescribeLogDirsPartition {
-    let bounds = hosted.log.bounds();
+fn describe_entry(handle: &PartitionHandle, uncleanable: &UncleanableLogs) -> DescribeLogDirsPartition {
+    let bounds = handle.log.bounds();
     DescribeLogDirsPartition {
-        partition_index: hosted.name.partition,
-        partition_size: i64::try_from(hosted.log.size_bytes()).unwrap_or(i64::MAX),
+        partition_index: handle.name.partition,
+        partition_size: i64::try_from(handle.log.size_bytes()).unwrap_or(i64::MAX),
         offset_lag: (bounds.high_watermark.0 - bounds.log_end.0).max(0),
         is_future_key: false,
-        uncleanable: uncleanable.lock().get(&hosted.id).map(|log| log.why.to_string()),
+        uncleanable: uncleanable
+            .lock()
+            .get(&handle.id)
+            .map(|log| log.reason.to_string()),
         ..Default::default()
     }
 }
 
-fn future(hosted: &Hosted, wish: &Move) -> DescribeLogDirsPartition {
+fn describe_future_log(handle: &PartitionHandle, log_move: &LogMove) -> DescribeLogDirsPartition {
     DescribeLogDirsPartition {
-        partition_index: hosted.name.partition,
-        partition_size: i64::try_from(wish.progress.size_bytes).unwrap_or(i64::MAX),
-        offset_lag: (hosted.log.bounds().log_end.0 - wish.progress.upto.0).max(0),
+        partition_index: handle.name.partition,
+        partition_size: i64::try_from(log_move.progress.size_bytes).unwrap_or(i64::MAX),
+        offset_lag: (handle.log.bounds().log_end.0 - log_move.progress.upto.0).max(0),
         is_future_key: true,
         ..Default::default()
     }
 }
 
-fn result(
-    standing: Standing,
+fn to_result(
+    status: LogDirStatus,
     topics: BTreeMap<String, Vec<DescribeLogDirsPartition>>,
 ) -> DescribeLogDirsResult {
-    let log_dir = standing.path.display().to_string();
-    let Some(space) = standing.space else {
+    let log_dir = status.path.display().to_string();
+    let Some(space) = status.space else {
         return DescribeLogDirsResult {
             error_code: ErrorCode::KAFKA_STORAGE_ERROR,
             log_dir,
@@ -139,15 +146,15 @@ fn result(
     }
 }
 
-fn refused(code: ErrorCode) -> DescribeLogDirsResponse {
+fn error_response(code: ErrorCode) -> DescribeLogDirsResponse {
     DescribeLogDirsResponse {
         error_code: code,
         ..Default::default()
     }
 }
 
-impl Refusable for DescribeLogDirsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DescribeLogDirsResponse> {
-        Some(refused(code))
+impl ErrorResponse for DescribeLogDirsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeLogDirsResponse> {
+        Some(error_response(code))
     }
 }

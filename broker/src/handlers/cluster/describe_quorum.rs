@@ -14,7 +14,7 @@ use wire::messages::describe_quorum::{
 
 use crate::controllers::status;
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// The name that Kafka gives to the metadata log.
 const METADATA_TOPIC: &str = "__cluster_metadata";
@@ -22,8 +22,8 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 const UNKNOWN: i64 = -1;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
-    if !call.may_on_cluster(Operation::Describe) {
+pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
+    if !ctx.authorize_cluster(Operation::Describe) {
         return DescribeQuorumResponse {
             error_code: ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
             error_message: Some("the client may not describe the cluster".to_owned()),
@@ -31,34 +31,34 @@ pub async fn answer(call: Call, request: DescribeQuorumRequest) -> DescribeQuoru
         };
     }
     if request.topics.iter().all(|topic| topic.partitions.is_empty()) {
-        return echo(&request, ErrorCode::NONE);
+        return response_with_code(&request, ErrorCode::NONE);
     }
-    if !is_the_log(&request) {
-        return echo(&request, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+    if !is_metadata_partition(&request) {
+        return response_with_code(&request, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
     }
-    let Ok(status) = status::of_the_active(&call.node.controllers).await else {
-        return refused(&request, errors::OUT_OF_TIME);
+    let Ok(status) = status::query_active(&ctx.node.controllers).await else {
+        return error_response(&request, errors::TIMED_OUT);
     };
-    let now_ms = call.node.clock.wall().0;
-    let listener = call.node.settings.controller_listener.as_str();
+    let now_ms = ctx.node.clock.wall().0;
+    let listener = ctx.node.settings.controller_listener.as_str();
     DescribeQuorumResponse {
         topics: vec![ResponseTopicData {
             topic_name: METADATA_TOPIC.to_owned(),
-            partitions: vec![partition(&status, now_ms)],
+            partitions: vec![describe_partition(&status, now_ms)],
         }],
         // Who is to vote stands here, too: nothing else tells it from one that only observes.
         nodes: status
             .voters
             .iter()
             .chain(&status.learners)
-            .map(|voter| node(voter, listener))
+            .map(|voter| describe_node(voter, listener))
             .collect(),
         ..Default::default()
     }
 }
 
 /// Nothing but its one partition, once.
-fn is_the_log(request: &DescribeQuorumRequest) -> bool {
+fn is_metadata_partition(request: &DescribeQuorumRequest) -> bool {
     let [topic] = request.topics.as_slice() else {
         return false;
     };
@@ -68,7 +68,7 @@ fn is_the_log(request: &DescribeQuorumRequest) -> bool {
     topic.topic_name == METADATA_TOPIC && partition.partition_index == 0
 }
 
-fn partition(status: &v1::StatusReply, now_ms: i64) -> ResponsePartitionData {
+fn describe_partition(status: &v1::StatusReply, now_ms: i64) -> ResponsePartitionData {
     // The controller tells how long ago, Kafka when.
     let at = |ago_ms: Option<i64>| ago_ms.map_or(UNKNOWN, |ago| now_ms.saturating_sub(ago));
     let directory = |id: &str| id.parse().unwrap_or(Uuid::ZERO);
@@ -86,8 +86,8 @@ fn partition(status: &v1::StatusReply, now_ms: i64) -> ResponsePartitionData {
         last_fetch_timestamp: at(Some(observer.last_fetch_ms)),
         last_caught_up_timestamp: at(observer.last_caught_up_ms),
     });
-    let is_unheard = |learner: &&v1::VoterStatus| learner.last_fetch_ms.is_none();
-    let observers = observers.chain(status.learners.iter().filter(is_unheard).map(state));
+    let has_not_fetched = |learner: &&v1::VoterStatus| learner.last_fetch_ms.is_none();
+    let observers = observers.chain(status.learners.iter().filter(has_not_fetched).map(state));
     ResponsePartitionData {
         leader_id: status.id,
         leader_epoch: i32::try_from(status.term).unwrap_or(i32::MAX),
@@ -98,7 +98,7 @@ fn partition(status: &v1::StatusReply, now_ms: i64) -> ResponsePartitionData {
     }
 }
 
-fn node(voter: &v1::VoterStatus, listener: &str) -> Node {
+fn describe_node(voter: &v1::VoterStatus, listener: &str) -> Node {
     let (host, port) = split_host_port(&voter.address).unwrap_or((&voter.address, 0));
     Node {
         node_id: voter.id,
@@ -111,7 +111,7 @@ fn node(voter: &v1::VoterStatus, listener: &str) -> Node {
 }
 
 /// Everything that was asked for, with this code.
-fn echo(request: &DescribeQuorumRequest, code: ErrorCode) -> DescribeQuorumResponse {
+fn response_with_code(request: &DescribeQuorumRequest, code: ErrorCode) -> DescribeQuorumResponse {
     let is_unknown = code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
     let message = is_unknown.then(|| "only the metadata log has a quorum".to_owned());
     let topics = request.topics.iter().map(|topic| ResponseTopicData {
@@ -134,15 +134,15 @@ fn echo(request: &DescribeQuorumRequest, code: ErrorCode) -> DescribeQuorumRespo
 }
 
 /// The whole request failed.
-fn refused(request: &DescribeQuorumRequest, code: ErrorCode) -> DescribeQuorumResponse {
+fn error_response(request: &DescribeQuorumRequest, code: ErrorCode) -> DescribeQuorumResponse {
     DescribeQuorumResponse {
         error_code: code,
-        ..echo(request, code)
+        ..response_with_code(request, code)
     }
 }
 
-impl Refusable for DescribeQuorumRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DescribeQuorumResponse> {
-        Some(refused(self, code))
+impl ErrorResponse for DescribeQuorumRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeQuorumResponse> {
+        Some(error_response(self, code))
     }
 }

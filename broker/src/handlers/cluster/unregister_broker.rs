@@ -5,25 +5,27 @@ use wire::ErrorCode;
 use wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// How long the answer waits for this broker to see it too.
-const VISIBLE_WITHIN_MS: i32 = 5_000;
+const METADATA_WAIT_TIMEOUT_MS: i32 = 5_000;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: UnregisterBrokerRequest) -> UnregisterBrokerResponse {
+pub async fn handle(ctx: RequestContext, request: UnregisterBrokerRequest) -> UnregisterBrokerResponse {
     let command = v1::UnregisterBrokerRequest {
-        caller: Some(call.caller()),
+        caller: Some(ctx.caller()),
         broker: request.broker_id,
     };
-    let reply = match call.node.forward_timeless(command).await {
+    let reply = match ctx.node.forward_with_default_timeout(command).await {
         Ok(reply) => reply,
-        Err(error) => return response(errors::of_unforwarded(error), Some(error.to_string())),
+        Err(error) => return response(errors::code_for_forward_error(error), Some(error.to_string())),
     };
     if let Some(refusal) = reply.refusal {
-        return response(errors::of_refusal(&refusal), Some(refusal.message));
+        return response(errors::code_for_refusal(&refusal), Some(refusal.message));
     }
-    call.node.until_visible(reply.visible_at, VISIBLE_WITHIN_MS).await;
+    ctx.node
+        .wait_until_visible(reply.visible_at, METADATA_WAIT_TIMEOUT_MS)
+        .await;
     response(ErrorCode::NONE, None)
 }
 
@@ -35,8 +37,8 @@ fn response(error_code: ErrorCode, error_message: Option<String>) -> UnregisterB
     }
 }
 
-impl Refusable for UnregisterBrokerRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<UnregisterBrokerResponse> {
+impl ErrorResponse for UnregisterBrokerRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<UnregisterBrokerResponse> {
         Some(response(code, None))
     }
 }

@@ -8,58 +8,60 @@ use wire::messages::update_features::{
 
 use crate::controllers::status;
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// How long the answer waits for this broker to see it too. The time in the request counts for nothing (R0.4).
-const VISIBLE_WITHIN_MS: i32 = 5_000;
+const METADATA_WAIT_TIMEOUT_MS: i32 = 5_000;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: UpdateFeaturesRequest) -> UpdateFeaturesResponse {
+pub async fn handle(ctx: RequestContext, request: UpdateFeaturesRequest) -> UpdateFeaturesResponse {
     // One of an older release would not know the question, and be asked again and again.
-    match status::of_the_active(&call.node.controllers).await {
+    match status::query_active(&ctx.node.controllers).await {
         Ok(active) if active.features.is_empty() => {
-            let why = format!(
+            let reason = format!(
                 "no level was changed, for controller {} is of a release that cannot: start it with a newer one",
                 active.id
             );
-            return refused(ErrorCode::INVALID_UPDATE_VERSION, Some(why));
+            return error_response(ErrorCode::INVALID_UPDATE_VERSION, Some(reason));
         }
         Ok(_) => {}
-        Err(error) => return refused(errors::OUT_OF_TIME, Some(error.to_string())),
+        Err(error) => return error_response(errors::TIMED_OUT, Some(error.to_string())),
     }
-    let updates = request.feature_updates.iter().map(|one| v1::FeatureUpdate {
-        name: one.feature.clone(),
-        level: one.max_version_level.into(),
-        upgrade_type: one.upgrade_type.into(),
+    let updates = request.feature_updates.iter().map(|entry| v1::FeatureUpdate {
+        name: entry.feature.clone(),
+        level: entry.max_version_level.into(),
+        upgrade_type: entry.upgrade_type.into(),
     });
     let command = v1::UpdateFeaturesRequest {
-        caller: Some(call.caller()),
+        caller: Some(ctx.caller()),
         updates: updates.collect(),
         validate_only: request.validate_only,
     };
-    let reply = match call.node.forward_timeless(command).await {
+    let reply = match ctx.node.forward_with_default_timeout(command).await {
         Ok(reply) => reply,
-        Err(error) => return refused(errors::of_unforwarded(error), Some(error.to_string())),
+        Err(error) => return error_response(errors::code_for_forward_error(error), Some(error.to_string())),
     };
     if let Some(refusal) = reply.refusal {
-        return refused(errors::of_refusal(&refusal), Some(refusal.message));
+        return error_response(errors::code_for_refusal(&refusal), Some(refusal.message));
     }
-    call.node.until_visible(reply.visible_at, VISIBLE_WITHIN_MS).await;
+    ctx.node
+        .wait_until_visible(reply.visible_at, METADATA_WAIT_TIMEOUT_MS)
+        .await;
     let results = request
         .feature_updates
         .into_iter()
-        .map(|one| UpdatableFeatureResult {
-            feature: one.feature,
+        .map(|entry| UpdatableFeatureResult {
+            feature: entry.feature,
             error_code: ErrorCode::NONE,
             error_message: Some("NONE".to_owned()),
         });
     UpdateFeaturesResponse {
         results: results.collect(),
-        ..refused(ErrorCode::NONE, None)
+        ..error_response(ErrorCode::NONE, None)
     }
 }
 
-fn refused(error_code: ErrorCode, error_message: Option<String>) -> UpdateFeaturesResponse {
+fn error_response(error_code: ErrorCode, error_message: Option<String>) -> UpdateFeaturesResponse {
     UpdateFeaturesResponse {
         error_code,
         error_message,
@@ -67,8 +69,8 @@ fn refused(error_code: ErrorCode, error_message: Option<String>) -> UpdateFeatur
     }
 }
 
-impl Refusable for UpdateFeaturesRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<UpdateFeaturesResponse> {
-        Some(refused(code, None))
+impl ErrorResponse for UpdateFeaturesRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<UpdateFeaturesResponse> {
+        Some(error_response(code, None))
     }
 }

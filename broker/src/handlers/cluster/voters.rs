@@ -14,12 +14,12 @@ use wire::messages::{
 };
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// For the requests that name no time; less than Kafka's tools wait.
 const TIMEOUT_MS: i32 = 25_000;
 /// How long a change that is under way is waited for.
-const UNDER_WAY_MAX: Duration = Duration::from_secs(15);
+const PENDING_CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
 type Outcome = Result<(), (ErrorCode, String)>;
 
@@ -35,8 +35,8 @@ macro_rules! answered_by {
             }
         }
 
-        impl Refusable for $request {
-            fn refused(&self, _: &Call, code: ErrorCode) -> Option<$response> {
+        impl ErrorResponse for $request {
+            fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<$response> {
                 Some($from(Err((code, "the request failed".to_owned()))))
             }
         }
@@ -52,11 +52,11 @@ answered_by!(
 );
 
 /// Answers AddRaftVoter.
-pub async fn add(call: Call, request: AddRaftVoterRequest) -> AddRaftVoterResponse {
+pub async fn add(ctx: RequestContext, request: AddRaftVoterRequest) -> AddRaftVoterResponse {
     let (id, directory) = (request.voter_id, request.voter_directory_id);
     let outcome = async {
-        expect_voter(&call, request.cluster_id.as_deref(), id, directory)?;
-        let name = &call.node.settings.controller_listener;
+        validate_voter(&ctx, request.cluster_id.as_deref(), id, directory)?;
+        let name = &ctx.node.settings.controller_listener;
         if !request
             .listeners
             .iter()
@@ -67,27 +67,30 @@ pub async fn add(call: Call, request: AddRaftVoterRequest) -> AddRaftVoterRespon
                 format!("a voter needs the listener {name}"),
             ));
         }
-        change(&call, VoterChange::Add, (id, Some(directory)), request.timeout_ms).await
+        change_voter(&ctx, VoterChange::Add, (id, Some(directory)), request.timeout_ms).await
     };
     added(outcome.await)
 }
 
 /// Answers RemoveRaftVoter.
-pub async fn remove(call: Call, request: RemoveRaftVoterRequest) -> RemoveRaftVoterResponse {
+pub async fn remove(ctx: RequestContext, request: RemoveRaftVoterRequest) -> RemoveRaftVoterResponse {
     let (id, directory) = (request.voter_id, request.voter_directory_id);
     let outcome = async {
-        expect_voter(&call, request.cluster_id.as_deref(), id, directory)?;
-        change(&call, VoterChange::Remove, (id, Some(directory)), TIMEOUT_MS).await
+        validate_voter(&ctx, request.cluster_id.as_deref(), id, directory)?;
+        change_voter(&ctx, VoterChange::Remove, (id, Some(directory)), TIMEOUT_MS).await
     };
     removed(outcome.await)
 }
 
 /// Answers UnregisterController.
-pub async fn unregister(call: Call, request: UnregisterControllerRequest) -> UnregisterControllerResponse {
+pub async fn unregister(
+    ctx: RequestContext,
+    request: UnregisterControllerRequest,
+) -> UnregisterControllerResponse {
     let outcome = async {
-        expect_allowed(&call)?;
-        change(
-            &call,
+        check_authorized(&ctx)?;
+        change_voter(
+            &ctx,
             VoterChange::Unregister,
             (request.controller_id, None),
             TIMEOUT_MS,
@@ -97,24 +100,24 @@ pub async fn unregister(call: Call, request: UnregisterControllerRequest) -> Unr
     unregistered(outcome.await)
 }
 
-fn expect_allowed(call: &Call) -> Outcome {
+fn check_authorized(ctx: &RequestContext) -> Outcome {
     let denied = || {
         (
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
             "the client may not alter the cluster".to_owned(),
         )
     };
-    call.may_on_cluster(Operation::Alter)
+    ctx.authorize_cluster(Operation::Alter)
         .then_some(())
         .ok_or_else(denied)
 }
 
-fn expect_voter(call: &Call, cluster_id: Option<&str>, id: i32, directory: Uuid) -> Outcome {
-    expect_allowed(call)?;
-    if cluster_id.is_some_and(|given| given != call.cluster_id()) {
+fn validate_voter(ctx: &RequestContext, cluster_id: Option<&str>, id: i32, directory: Uuid) -> Outcome {
+    check_authorized(ctx)?;
+    if cluster_id.is_some_and(|provided| provided != ctx.cluster_id()) {
         return Err((
             ErrorCode::INCONSISTENT_CLUSTER_ID,
-            format!("this is cluster {}", call.cluster_id()),
+            format!("this is cluster {}", ctx.cluster_id()),
         ));
     }
     if id < 0 || directory == Uuid::ZERO {
@@ -127,37 +130,37 @@ fn expect_voter(call: &Call, cluster_id: Option<&str>, id: i32, directory: Uuid)
 }
 
 /// Has it judged first: the change itself may be sent twice, so it is not refused for being made already.
-async fn change(
-    call: &Call,
+async fn change_voter(
+    ctx: &RequestContext,
     change: VoterChange,
     (controller, directory): (i32, Option<Uuid>),
     timeout_ms: i32,
 ) -> Outcome {
-    let ask = |validate_only| {
+    let send = |validate_only| {
         let command = ChangeVoterRequest {
-            principal: call.peer.principal.to_string(),
+            principal: ctx.peer.principal.to_string(),
             change: change.into(),
             controller,
             directory: directory.map(|directory| directory.to_string()),
             validate_only,
         };
-        forward(call, command, timeout_ms)
+        forward(ctx, command, timeout_ms)
     };
-    let began = call.node.now();
-    let time = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0)).min(UNDER_WAY_MAX);
-    ask(true).await?;
+    let start = ctx.node.now();
+    let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0)).min(PENDING_CHANGE_TIMEOUT);
+    send(true).await?;
     loop {
-        match ask(false).await {
-            Err((ErrorCode::REQUEST_TIMED_OUT, _)) if call.node.now().since(began) < time => {}
+        match send(false).await {
+            Err((ErrorCode::REQUEST_TIMED_OUT, _)) if ctx.node.now().since(start) < timeout => {}
             outcome => return outcome,
         }
     }
 }
 
-async fn forward(call: &Call, command: ChangeVoterRequest, timeout_ms: i32) -> Outcome {
-    let reply = call.node.forward(command, timeout_ms).await;
-    let reply = reply.map_err(|error| (errors::of_unforwarded(error), error.to_string()))?;
+async fn forward(ctx: &RequestContext, command: ChangeVoterRequest, timeout_ms: i32) -> Outcome {
+    let reply = ctx.node.forward(command, timeout_ms).await;
+    let reply = reply.map_err(|error| (errors::code_for_forward_error(error), error.to_string()))?;
     reply.refusal.map_or(Ok(()), |refusal| {
-        Err((errors::of_refusal(&refusal), refusal.message))
+        Err((errors::code_for_refusal(&refusal), refusal.message))
     })
 }

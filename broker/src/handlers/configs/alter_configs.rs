@@ -8,33 +8,36 @@ use wire::messages::alter_configs::{
     AlterableConfig,
 };
 
-use super::resources::{self, Change, Refused, Wanted};
-use crate::handlers::call::{Call, Refusable};
+use super::resources::{self, ConfigChange, RequestedResource, ResourceError};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Answers the request.
-pub async fn answer(call: Call, request: AlterConfigsRequest) -> AlterConfigsResponse {
-    let wanted = request.resources.iter().map(|resource| Wanted {
+pub async fn handle(ctx: RequestContext, request: AlterConfigsRequest) -> AlterConfigsResponse {
+    let requested = request.resources.iter().map(|resource| RequestedResource {
         kind: resource.resource_type,
         name: &resource.resource_name,
-        change: change(resource),
+        change: parse_change(resource),
     });
-    let results = resources::alter(&call, wanted.collect(), request.validate_only).await;
+    let results = resources::alter(&ctx, requested.collect(), request.validate_only).await;
     let responses = request.resources.iter().zip(results);
     AlterConfigsResponse {
         responses: responses
-            .map(|(resource, result)| told(resource, result))
+            .map(|(resource, result)| resource_response(resource, result))
             .collect(),
         ..Default::default()
     }
 }
 
-fn change(resource: &AlterConfigsResource) -> Result<Change, Refused> {
-    let value = |config: &AlterableConfig| resources::with_value(&config.name, config.value.as_ref());
-    resources::by_key(&resource.configs, |config| &config.name, value).map(Change::Replace)
+fn parse_change(resource: &AlterConfigsResource) -> Result<ConfigChange, ResourceError> {
+    let value = |config: &AlterableConfig| resources::require_value(&config.name, config.value.as_ref());
+    resources::parse_by_key(&resource.configs, |config| &config.name, value).map(ConfigChange::Replace)
 }
 
-fn told(resource: &AlterConfigsResource, result: Result<(), Refused>) -> AlterConfigsResourceResponse {
-    let (error_code, error_message) = Refused::told(result);
+fn resource_response(
+    resource: &AlterConfigsResource,
+    result: Result<(), ResourceError>,
+) -> AlterConfigsResourceResponse {
+    let (error_code, error_message) = ResourceError::code_and_message(result);
     AlterConfigsResourceResponse {
         error_code,
         error_message,
@@ -43,11 +46,11 @@ fn told(resource: &AlterConfigsResource, result: Result<(), Refused>) -> AlterCo
     }
 }
 
-impl Refusable for AlterConfigsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<AlterConfigsResponse> {
-        let one = |resource| told(resource, Err(Refused { code, message: None }));
+impl ErrorResponse for AlterConfigsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<AlterConfigsResponse> {
+        let entry = |resource| resource_response(resource, Err(ResourceError { code, message: None }));
         Some(AlterConfigsResponse {
-            responses: self.resources.iter().map(one).collect(),
+            responses: self.resources.iter().map(entry).collect(),
             ..Default::default()
         })
     }

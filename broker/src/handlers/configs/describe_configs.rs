@@ -17,8 +17,8 @@ use wire::messages::describe_configs::{
     DescribeConfigsResult, DescribeConfigsSynonym,
 };
 
-use super::resources::{self, BROKER, GROUP, KNOWN, LOGGER, Refused, TOPIC};
-use crate::handlers::call::{Call, Refusable};
+use super::resources::{self, BROKER, GROUP, LOGGER, RESOURCE_TYPES, ResourceError, TOPIC};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::topic_names;
 use crate::{errors, log_level};
 
@@ -30,21 +30,21 @@ const LOGGER_SOURCE: i8 = 6;
 const REPEATED_MAX: usize = 16;
 
 /// Answers the request, off the threads that serve sockets: all topics of a large cluster take their time.
-pub async fn answer(call: Call, request: DescribeConfigsRequest) -> DescribeConfigsResponse {
-    let kept = request.clone();
-    let answering = tokio::task::spawn_blocking(move || describe(&call, &request)).await;
-    answering.unwrap_or_else(|_| refusal(&kept, errors::CRASHED))
+pub async fn handle(ctx: RequestContext, request: DescribeConfigsRequest) -> DescribeConfigsResponse {
+    let saved = request.clone();
+    let task = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
+    task.unwrap_or_else(|_| error_response(&saved, errors::HANDLER_PANICKED))
 }
 
-fn describe(call: &Call, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
+fn describe(ctx: &RequestContext, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
     // A type that does not exist spoils the whole request.
-    let unknown = |resource: &DescribeConfigsResource| !KNOWN.contains(&resource.resource_type);
-    if let Some(odd) = request.resources.iter().find(|resource| unknown(resource)) {
-        let message = format!("there is no resource type {}", odd.resource_type);
+    let unknown = |resource: &DescribeConfigsResource| !RESOURCE_TYPES.contains(&resource.resource_type);
+    if let Some(other) = request.resources.iter().find(|resource| unknown(resource)) {
+        let message = format!("there is no resource type {}", other.resource_type);
         let results = request
             .resources
             .iter()
-            .map(|resource| failed(resource, Refused::invalid(message.as_str())))
+            .map(|resource| error_result(resource, ResourceError::invalid(message.as_str())))
             .collect();
         return DescribeConfigsResponse {
             results,
@@ -52,31 +52,31 @@ fn describe(call: &Call, request: &DescribeConfigsRequest) -> DescribeConfigsRes
         };
     }
     let mut named: BTreeMap<(i8, String), usize> = BTreeMap::new();
-    let mut described_again = |resource: &DescribeConfigsResource| {
-        let times = named
+    let mut describe_limited = |resource: &DescribeConfigsResource| {
+        let counts = named
             .entry((resource.resource_type, resource.resource_name.clone()))
             .or_default();
-        *times += 1;
-        if REPEATED_MAX < *times {
-            let why = format!("the resource is given more than {REPEATED_MAX} times");
-            return Err(Refused::invalid(why));
+        *counts += 1;
+        if REPEATED_MAX < *counts {
+            let reason = format!("the resource is given more than {REPEATED_MAX} times");
+            return Err(ResourceError::invalid(reason));
         }
-        described(call, resource)
+        describe_resource(ctx, resource)
     };
     let results = request
         .resources
         .iter()
-        .map(|resource| match described_again(resource) {
-            Ok(_) if resource.resource_type == LOGGER => loggers(resource),
+        .map(|resource| match describe_limited(resource) {
+            Ok(_) if resource.resource_type == LOGGER => describe_loggers(resource),
             Ok(configs) => DescribeConfigsResult {
                 resource_type: resource.resource_type,
                 resource_name: resource.resource_name.clone(),
-                configs: chosen(configs, resource.configuration_keys.as_deref())
-                    .map(|config| shown(config, request))
+                configs: filter_by_keys(configs, resource.configuration_keys.as_deref())
+                    .map(|config| to_response(config, request))
                     .collect(),
                 ..Default::default()
             },
-            Err(refused) => failed(resource, refused),
+            Err(rejected) => error_result(resource, rejected),
         })
         .collect();
     DescribeConfigsResponse {
@@ -85,23 +85,26 @@ fn describe(call: &Call, request: &DescribeConfigsRequest) -> DescribeConfigsRes
     }
 }
 
-fn described(call: &Call, resource: &DescribeConfigsResource) -> Result<Vec<ConfigDescription>, Refused> {
+fn describe_resource(
+    ctx: &RequestContext,
+    resource: &DescribeConfigsResource,
+) -> Result<Vec<ConfigDescription>, ResourceError> {
     let (kind, name) = (resource.resource_type, resource.resource_name.as_str());
-    resources::expect(call, Operation::DescribeConfigs, kind, name)?;
-    let overrides = |resource: &ConfigResource| call.image.configs.get(resource).map(AsRef::as_ref);
-    let own = overrides(&ConfigResource::Broker(call.node.id));
+    resources::authorize_resource(ctx, Operation::DescribeConfigs, kind, name)?;
+    let overrides = |resource: &ConfigResource| ctx.image.configs.get(resource).map(AsRef::as_ref);
+    let broker_config = overrides(&ConfigResource::Broker(ctx.node.id));
     let cluster: Option<&BTreeMap<String, String>> = overrides(&ConfigResource::ClusterDefault);
     match kind {
         TOPIC => {
             if !topic_names::is_valid(name) {
                 let message = Some("no topic can have this name".to_owned());
-                return Err(Refused {
+                return Err(ResourceError {
                     code: ErrorCode::INVALID_TOPIC_EXCEPTION,
                     message,
                 });
             }
-            if call.image.topic_by_name(name).is_none() {
-                return Err(Refused {
+            if ctx.image.topic_by_name(name).is_none() {
+                return Err(ResourceError {
                     code: ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
                     message: None,
                 });
@@ -109,30 +112,30 @@ fn described(call: &Call, resource: &DescribeConfigsResource) -> Result<Vec<Conf
             let topic = overrides(&ConfigResource::Topic(name.to_owned()));
             let layers = ConfigLayers {
                 topic: &topic,
-                node_dynamic: &own,
+                node_dynamic: &broker_config,
                 cluster: &cluster,
-                node: &call.node.config,
+                node: &ctx.node.config,
             };
             Ok(describe_topic(&layers))
         }
         BROKER if name.is_empty() => Ok(describe_cluster_default(&cluster as &dyn ConfigLayer)),
         BROKER => match name.parse().map(BrokerId) {
-            Ok(id) if id == call.node.id => Ok(describe_broker(&call.node.config, &own, &cluster)),
-            Ok(id) => Err(Refused::invalid(format!(
+            Ok(id) if id == ctx.node.id => Ok(describe_broker(&ctx.node.config, &broker_config, &cluster)),
+            Ok(id) => Err(ResourceError::invalid(format!(
                 "this is broker {}, not {id}; ask that one",
-                call.node.id
+                ctx.node.id
             ))),
-            Err(_) => Err(Refused::invalid("a broker's name is its number")),
+            Err(_) => Err(ResourceError::invalid("a broker's name is its number")),
         },
-        LOGGER if name == call.node.id.to_string() => Ok(Vec::new()),
-        LOGGER => Err(Refused::invalid(format!(
+        LOGGER if name == ctx.node.id.to_string() => Ok(Vec::new()),
+        LOGGER => Err(ResourceError::invalid(format!(
             "this is broker {}; a broker's loggers are asked of itself",
-            call.node.id
+            ctx.node.id
         ))),
-        _ if name.is_empty() => Err(Refused::invalid("the resource needs a name")),
+        _ if name.is_empty() => Err(ResourceError::invalid("the resource needs a name")),
         GROUP => Ok(describe_group(
             &overrides(&ConfigResource::Group(name.to_owned())),
-            &call.node.config,
+            &ctx.node.config,
         )),
         _ => Ok(describe_subscription(&overrides(&ConfigResource::ClientMetrics(
             name.to_owned(),
@@ -141,7 +144,7 @@ fn described(call: &Call, resource: &DescribeConfigsResource) -> Result<Vec<Conf
 }
 
 /// The one level that this process logs at, under Kafka's name for it.
-fn loggers(resource: &DescribeConfigsResource) -> DescribeConfigsResult {
+fn describe_loggers(resource: &DescribeConfigsResource) -> DescribeConfigsResult {
     let root = DescribeConfigsResourceResult {
         name: log_level::ROOT.to_owned(),
         value: Some(log_level::current()),
@@ -149,17 +152,17 @@ fn loggers(resource: &DescribeConfigsResource) -> DescribeConfigsResult {
         ..Default::default()
     };
     let keys = resource.configuration_keys.as_deref().unwrap_or_default();
-    let is_asked = keys.is_empty() || keys.contains(&root.name);
+    let is_requested = keys.is_empty() || keys.contains(&root.name);
     DescribeConfigsResult {
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),
-        configs: if is_asked { vec![root] } else { Vec::new() },
+        configs: if is_requested { vec![root] } else { Vec::new() },
         ..Default::default()
     }
 }
 
 /// Those with the names asked for; all when none is asked for.
-fn chosen(
+fn filter_by_keys(
     configs: Vec<ConfigDescription>,
     keys: Option<&[String]>,
 ) -> impl Iterator<Item = ConfigDescription> {
@@ -171,7 +174,7 @@ fn chosen(
         .filter(move |config| keys.as_ref().is_none_or(|keys| keys.contains(&config.name)))
 }
 
-fn shown(config: ConfigDescription, request: &DescribeConfigsRequest) -> DescribeConfigsResourceResult {
+fn to_response(config: ConfigDescription, request: &DescribeConfigsRequest) -> DescribeConfigsResourceResult {
     let synonym = |synonym: metadata::config::Synonym| DescribeConfigsSynonym {
         name: synonym.name,
         value: synonym.value,
@@ -195,26 +198,26 @@ fn shown(config: ConfigDescription, request: &DescribeConfigsRequest) -> Describ
     }
 }
 
-fn failed(resource: &DescribeConfigsResource, refused: Refused) -> DescribeConfigsResult {
+fn error_result(resource: &DescribeConfigsResource, rejected: ResourceError) -> DescribeConfigsResult {
     DescribeConfigsResult {
-        error_code: refused.code,
-        error_message: Some(refused.message.unwrap_or_default()),
+        error_code: rejected.code,
+        error_message: Some(rejected.message.unwrap_or_default()),
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),
         ..Default::default()
     }
 }
 
-fn refusal(request: &DescribeConfigsRequest, code: ErrorCode) -> DescribeConfigsResponse {
-    let one = |resource| failed(resource, Refused { code, message: None });
+fn error_response(request: &DescribeConfigsRequest, code: ErrorCode) -> DescribeConfigsResponse {
+    let entry = |resource| error_result(resource, ResourceError { code, message: None });
     DescribeConfigsResponse {
-        results: request.resources.iter().map(one).collect(),
+        results: request.resources.iter().map(entry).collect(),
         ..Default::default()
     }
 }
 
-impl Refusable for DescribeConfigsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DescribeConfigsResponse> {
-        Some(refusal(self, code))
+impl ErrorResponse for DescribeConfigsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeConfigsResponse> {
+        Some(error_response(self, code))
     }
 }

@@ -8,8 +8,8 @@ use wire::messages::incremental_alter_configs::{
     IncrementalAlterConfigsResponse,
 };
 
-use super::resources::{self, Change, Operation, Refused, Wanted};
-use crate::handlers::call::{Call, Refusable};
+use super::resources::{self, AlterConfigOp, ConfigChange, RequestedResource, ResourceError};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;
@@ -17,40 +17,47 @@ const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse {
-    let wanted = request.resources.iter().map(|resource| Wanted {
+pub async fn handle(
+    ctx: RequestContext,
+    request: IncrementalAlterConfigsRequest,
+) -> IncrementalAlterConfigsResponse {
+    let requested = request.resources.iter().map(|resource| RequestedResource {
         kind: resource.resource_type,
         name: &resource.resource_name,
-        change: change(resource),
+        change: parse_change(resource),
     });
-    let results = resources::alter(&call, wanted.collect(), request.validate_only).await;
+    let results = resources::alter(&ctx, requested.collect(), request.validate_only).await;
     let responses = request.resources.iter().zip(results);
     IncrementalAlterConfigsResponse {
         responses: responses
-            .map(|(resource, result)| told(resource, result))
+            .map(|(resource, result)| resource_response(resource, result))
             .collect(),
         ..Default::default()
     }
 }
 
-fn change(resource: &AlterConfigsResource) -> Result<Change, Refused> {
-    resources::by_key(&resource.configs, |config| &config.name, operation).map(Change::Adjust)
+fn parse_change(resource: &AlterConfigsResource) -> Result<ConfigChange, ResourceError> {
+    resources::parse_by_key(&resource.configs, |config| &config.name, parse_operation)
+        .map(ConfigChange::Incremental)
 }
 
-fn operation(config: &AlterableConfig) -> Result<Operation, Refused> {
-    let value = || resources::with_value(&config.name, config.value.as_ref());
+fn parse_operation(config: &AlterableConfig) -> Result<AlterConfigOp, ResourceError> {
+    let value = || resources::require_value(&config.name, config.value.as_ref());
     match config.config_operation {
         // What a deletion is given is not looked at (R4.3).
-        DELETE => Ok(Operation::Delete),
-        SET => value().map(Operation::Set),
-        APPEND => value().map(Operation::Append),
-        SUBTRACT => value().map(Operation::Subtract),
-        odd => Err(Refused::invalid(format!("there is no operation {odd}"))),
+        DELETE => Ok(AlterConfigOp::Delete),
+        SET => value().map(AlterConfigOp::Set),
+        APPEND => value().map(AlterConfigOp::Append),
+        SUBTRACT => value().map(AlterConfigOp::Subtract),
+        unknown => Err(ResourceError::invalid(format!("there is no operation {unknown}"))),
     }
 }
 
-fn told(resource: &AlterConfigsResource, result: Result<(), Refused>) -> AlterConfigsResourceResponse {
-    let (error_code, error_message) = Refused::told(result);
+fn resource_response(
+    resource: &AlterConfigsResource,
+    result: Result<(), ResourceError>,
+) -> AlterConfigsResourceResponse {
+    let (error_code, error_message) = ResourceError::code_and_message(result);
     AlterConfigsResourceResponse {
         error_code,
         error_message,
@@ -59,11 +66,11 @@ fn told(resource: &AlterConfigsResource, result: Result<(), Refused>) -> AlterCo
     }
 }
 
-impl Refusable for IncrementalAlterConfigsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<IncrementalAlterConfigsResponse> {
-        let one = |resource| told(resource, Err(Refused { code, message: None }));
+impl ErrorResponse for IncrementalAlterConfigsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<IncrementalAlterConfigsResponse> {
+        let entry = |resource| resource_response(resource, Err(ResourceError { code, message: None }));
         Some(IncrementalAlterConfigsResponse {
-            responses: self.resources.iter().map(one).collect(),
+            responses: self.resources.iter().map(entry).collect(),
             ..Default::default()
         })
     }

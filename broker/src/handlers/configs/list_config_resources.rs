@@ -9,28 +9,28 @@ use wire::messages::list_config_resources::{
     ConfigResource, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 
-use super::resources::{BROKER, CLIENT_METRICS, GROUP, KNOWN, LOGGER, TOPIC};
-use crate::handlers::call::{Call, Refusable};
+use super::resources::{BROKER, CLIENT_METRICS, GROUP, LOGGER, RESOURCE_TYPES, TOPIC};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// First version that asks for types; before it, subscriptions of client metrics are meant.
-const WITH_TYPES: i16 = 1;
+const RESOURCE_TYPES_MIN_VERSION: i16 = 1;
 
 /// Answers the request.
-pub fn answer(call: &Call, request: &ListConfigResourcesRequest) -> ListConfigResourcesResponse {
-    if !call.may_on_cluster(Operation::DescribeConfigs) {
-        return refused(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+pub fn handle(ctx: &RequestContext, request: &ListConfigResourcesRequest) -> ListConfigResourcesResponse {
+    if !ctx.authorize_cluster(Operation::DescribeConfigs) {
+        return error_response(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let asked: &[i8] = match request.resource_types.as_slice() {
-        _ if call.version.0 < WITH_TYPES => &[CLIENT_METRICS],
-        [] => &KNOWN,
-        asked => asked,
+    let requested: &[i8] = match request.resource_types.as_slice() {
+        _ if ctx.version.0 < RESOURCE_TYPES_MIN_VERSION => &[CLIENT_METRICS],
+        [] => &RESOURCE_TYPES,
+        requested => requested,
     };
-    if asked.iter().any(|kind| !KNOWN.contains(kind)) {
-        return refused(ErrorCode::UNSUPPORTED_VERSION);
+    if requested.iter().any(|kind| !RESOURCE_TYPES.contains(kind)) {
+        return error_response(ErrorCode::UNSUPPORTED_VERSION);
     }
-    let kinds = KNOWN.iter().filter(|kind| asked.contains(kind));
+    let kinds = RESOURCE_TYPES.iter().filter(|kind| requested.contains(kind));
     let resources = kinds.flat_map(|kind| {
-        let names = names(call, *kind).into_iter();
+        let names = resource_names(ctx, *kind).into_iter();
         names.map(|resource_name| ConfigResource {
             resource_name,
             resource_type: *kind,
@@ -42,8 +42,8 @@ pub fn answer(call: &Call, request: &ListConfigResourcesRequest) -> ListConfigRe
     }
 }
 
-fn names(call: &Call, kind: i8) -> Vec<String> {
-    let image = &call.image;
+fn resource_names(ctx: &RequestContext, kind: i8) -> Vec<String> {
+    let image = &ctx.image;
     match kind {
         TOPIC => image.topic_names.keys().cloned().collect(),
         BROKER | LOGGER => {
@@ -61,15 +61,15 @@ fn names(call: &Call, kind: i8) -> Vec<String> {
     }
 }
 
-fn refused(code: ErrorCode) -> ListConfigResourcesResponse {
+fn error_response(code: ErrorCode) -> ListConfigResourcesResponse {
     ListConfigResourcesResponse {
         error_code: code,
         ..Default::default()
     }
 }
 
-impl Refusable for ListConfigResourcesRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<ListConfigResourcesResponse> {
-        Some(refused(code))
+impl ErrorResponse for ListConfigResourcesRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ListConfigResourcesResponse> {
+        Some(error_response(code))
     }
 }

@@ -15,7 +15,7 @@ use wire::ErrorCode;
 
 use super::threads;
 use crate::errors;
-use crate::handlers::call::Call;
+use crate::handlers::call::RequestContext;
 use crate::handlers::topic_names;
 use crate::log_level;
 
@@ -30,74 +30,79 @@ pub const CLIENT_METRICS: i8 = 16;
 /// A group.
 pub const GROUP: i8 = 32;
 /// All types that there are.
-pub const KNOWN: [i8; 5] = [TOPIC, BROKER, LOGGER, CLIENT_METRICS, GROUP];
+pub const RESOURCE_TYPES: [i8; 5] = [TOPIC, BROKER, LOGGER, CLIENT_METRICS, GROUP];
 
 /// How long the answer waits for this broker's own image, where the request names no time.
-const VISIBLE_WITHIN_MS: i32 = 10_000;
+const METADATA_WAIT_TIMEOUT_MS: i32 = 10_000;
 
 /// Only the syntax of a pattern is of interest.
 const PATTERN_BYTES_MAX: usize = 1024;
 
 /// Why something about a resource is refused.
 #[derive(Clone, Debug)]
-pub struct Refused {
+pub struct ResourceError {
     /// The code.
     pub code: ErrorCode,
     /// What goes with it.
     pub message: Option<String>,
 }
 
-impl Refused {
+impl ResourceError {
     /// A refusal that says why.
-    pub fn because(code: ErrorCode, message: impl Into<String>) -> Refused {
-        Refused {
+    pub fn new(code: ErrorCode, message: impl Into<String>) -> ResourceError {
+        ResourceError {
             code,
             message: Some(message.into()),
         }
     }
 
     /// The request means nothing.
-    pub fn invalid(message: impl Into<String>) -> Refused {
-        Refused::because(ErrorCode::INVALID_REQUEST, message)
+    pub fn invalid(message: impl Into<String>) -> ResourceError {
+        ResourceError::new(ErrorCode::INVALID_REQUEST, message)
     }
 
     /// Code and message of an answer.
-    pub fn told(result: Result<(), Refused>) -> (ErrorCode, Option<String>) {
+    pub fn code_and_message(result: Result<(), ResourceError>) -> (ErrorCode, Option<String>) {
         match result {
             Ok(()) => (ErrorCode::NONE, None),
-            Err(refused) => (refused.code, refused.message),
+            Err(rejected) => (rejected.code, rejected.message),
         }
     }
 }
 
 /// What a request asks of each key, in its order. No key may be given more than once (R4.10).
-pub fn by_key<'a, C, T>(
+pub fn parse_by_key<'a, C, T>(
     configs: &'a [C],
     name: impl Fn(&'a C) -> &'a String,
-    read: impl Fn(&'a C) -> Result<T, Refused>,
-) -> Result<Vec<(String, T)>, Refused> {
+    read: impl Fn(&'a C) -> Result<T, ResourceError>,
+) -> Result<Vec<(String, T)>, ResourceError> {
     let mut seen = BTreeSet::new();
     let keyed = configs.iter().map(|config| {
         let key = name(config);
         match seen.insert(key) {
             true => Ok((key.clone(), read(config)?)),
-            false => Err(Refused::invalid(format!("{key:?} is given more than once"))),
+            false => Err(ResourceError::invalid(format!("{key:?} is given more than once"))),
         }
     });
     keyed.collect()
 }
 
 /// Refuses a key that needs a value and has none.
-pub fn with_value(key: &str, value: Option<&String>) -> Result<String, Refused> {
+pub fn require_value(key: &str, value: Option<&String>) -> Result<String, ResourceError> {
     let value = value.cloned();
-    value.ok_or_else(|| Refused::invalid(format!("{key:?} has no value")))
+    value.ok_or_else(|| ResourceError::invalid(format!("{key:?} has no value")))
 }
 
 /// Whether the client may do something to a resource: those that are no topics and no groups are the cluster's.
 ///
 /// # Errors
 /// The refusal of its kind.
-pub fn expect(call: &Call, operation: access::Operation, kind: i8, name: &str) -> Result<(), Refused> {
+pub fn authorize_resource(
+    ctx: &RequestContext,
+    operation: access::Operation,
+    kind: i8,
+    name: &str,
+) -> Result<(), ResourceError> {
     let (resource_type, name, code) = match kind {
         TOPIC => (ResourceType::Topic, name, ErrorCode::TOPIC_AUTHORIZATION_FAILED),
         GROUP => (ResourceType::Group, name, ErrorCode::GROUP_AUTHORIZATION_FAILED),
@@ -107,39 +112,39 @@ pub fn expect(call: &Call, operation: access::Operation, kind: i8, name: &str) -
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
         ),
     };
-    match call.may(operation, resource_type, name) {
+    match ctx.authorize(operation, resource_type, name) {
         true => Ok(()),
-        false => Err(Refused::because(code, format!("not allowed: {operation}"))),
+        false => Err(ResourceError::new(code, format!("not allowed: {operation}"))),
     }
 }
 
 /// One resource of a request.
-pub struct Wanted<'a> {
+pub struct RequestedResource<'a> {
     /// Its type.
     pub kind: i8,
     /// Its name.
     pub name: &'a str,
     /// What is to change, or why that cannot even be read.
-    pub change: Result<Change, Refused>,
+    pub change: Result<ConfigChange, ResourceError>,
 }
 
 /// What is to change about one resource.
-pub enum Change {
+pub enum ConfigChange {
     /// These and no others from now on.
     Replace(Vec<(String, String)>),
     /// The others stay.
-    Adjust(Vec<(String, Operation)>),
+    Incremental(Vec<(String, AlterConfigOp)>),
 }
 
-impl Change {
+impl ConfigChange {
     /// Keys with what they become, or what is added to them.
-    fn given(&self) -> Box<dyn Iterator<Item = (&String, &String)> + Send + '_> {
+    fn new_values(&self) -> Box<dyn Iterator<Item = (&String, &String)> + Send + '_> {
         match self {
             Self::Replace(pairs) => Box::new(pairs.iter().map(|(key, value)| (key, value))),
-            Self::Adjust(operations) => {
+            Self::Incremental(operations) => {
                 Box::new(operations.iter().filter_map(|(key, operation)| match operation {
-                    Operation::Set(value) | Operation::Append(value) => Some((key, value)),
-                    Operation::Delete | Operation::Subtract(_) => None,
+                    AlterConfigOp::Set(value) | AlterConfigOp::Append(value) => Some((key, value)),
+                    AlterConfigOp::Delete | AlterConfigOp::Subtract(_) => None,
                 }))
             }
         }
@@ -147,7 +152,7 @@ impl Change {
 }
 
 /// What happens to the value of one key.
-pub enum Operation {
+pub enum AlterConfigOp {
     /// It becomes this.
     Set(String),
     /// It is not overridden any more.
@@ -159,98 +164,118 @@ pub enum Operation {
 }
 
 /// Alters resources; one result each, in the order of the request.
-pub async fn alter(call: &Call, wanted: Vec<Wanted<'_>>, validate_only: bool) -> Vec<Result<(), Refused>> {
-    let mut times: BTreeMap<(i8, &str), usize> = BTreeMap::new();
-    for one in &wanted {
-        *times.entry((one.kind, one.name)).or_default() += 1;
+pub async fn alter(
+    ctx: &RequestContext,
+    requested: Vec<RequestedResource<'_>>,
+    validate_only: bool,
+) -> Vec<Result<(), ResourceError>> {
+    let mut counts: BTreeMap<(i8, &str), usize> = BTreeMap::new();
+    for entry in &requested {
+        *counts.entry((entry.kind, entry.name)).or_default() += 1;
     }
     let mut results = Vec::new();
     let mut forwarded = Vec::new();
-    for (place, one) in wanted.into_iter().enumerate() {
-        let is_repeated = times[&(one.kind, one.name)] > 1;
-        let sorted = match is_repeated {
-            true => Err(Refused::invalid("the resource is given more than once")),
-            false => sort(call, one, validate_only),
+    for (index, entry) in requested.into_iter().enumerate() {
+        let is_repeated = counts[&(entry.kind, entry.name)] > 1;
+        let validated = match is_repeated {
+            true => Err(ResourceError::invalid("the resource is given more than once")),
+            false => validate_resource(ctx, entry, validate_only),
         };
-        results.push(match sorted {
+        results.push(match validated {
             Ok(Some(alteration)) => {
-                forwarded.push((place, alteration));
+                forwarded.push((index, alteration));
                 Ok(())
             }
             Ok(None) => Ok(()),
-            Err(refused) => Err(refused),
+            Err(rejected) => Err(rejected),
         });
     }
     if forwarded.is_empty() {
         return results;
     }
-    let (places, resources): (Vec<usize>, Vec<v1::ConfigAlteration>) = forwarded.into_iter().unzip();
-    let answers = forward(call, resources, validate_only).await;
-    for (place, answer) in places.into_iter().zip(answers) {
-        results[place] = answer;
+    let (indexes, resources): (Vec<usize>, Vec<v1::ConfigAlteration>) = forwarded.into_iter().unzip();
+    let responses = forward(ctx, resources, validate_only).await;
+    for (index, response) in indexes.into_iter().zip(responses) {
+        results[index] = response;
     }
     results
 }
 
 /// What is to be forwarded; nothing where this broker has dealt with it.
-fn sort(
-    call: &Call,
-    wanted: Wanted<'_>,
+fn validate_resource(
+    ctx: &RequestContext,
+    requested: RequestedResource<'_>,
     validate_only: bool,
-) -> Result<Option<v1::ConfigAlteration>, Refused> {
-    if [BROKER, LOGGER, CLIENT_METRICS].contains(&wanted.kind) {
+) -> Result<Option<v1::ConfigAlteration>, ResourceError> {
+    if [BROKER, LOGGER, CLIENT_METRICS].contains(&requested.kind) {
         // Of other resources the controller knows who may alter them; these are judged here first.
-        expect(call, access::Operation::AlterConfigs, wanted.kind, wanted.name)?;
+        authorize_resource(
+            ctx,
+            access::Operation::AlterConfigs,
+            requested.kind,
+            requested.name,
+        )?;
     }
-    let resource = match wanted.kind {
-        TOPIC if wanted.name.is_empty() => return Err(Refused::invalid("a topic needs a name")),
-        TOPIC if !topic_names::is_valid(wanted.name) => {
+    let resource = match requested.kind {
+        TOPIC if requested.name.is_empty() => return Err(ResourceError::invalid("a topic needs a name")),
+        TOPIC if !topic_names::is_valid(requested.name) => {
             let code = ErrorCode::INVALID_TOPIC_EXCEPTION;
-            return Err(Refused::because(code, "no topic can have this name"));
+            return Err(ResourceError::new(code, "no topic can have this name"));
         }
-        TOPIC => ConfigResource::Topic(wanted.name.to_owned()),
-        BROKER if wanted.name.is_empty() => ConfigResource::ClusterDefault,
-        BROKER => ConfigResource::Broker(this_broker(call, wanted.name)?),
+        TOPIC => ConfigResource::Topic(requested.name.to_owned()),
+        BROKER if requested.name.is_empty() => ConfigResource::ClusterDefault,
+        BROKER => ConfigResource::Broker(require_local_broker(ctx, requested.name)?),
         LOGGER => {
-            this_broker(call, wanted.name)?;
-            return loggers(wanted.change?, validate_only).map(|()| None);
+            require_local_broker(ctx, requested.name)?;
+            return alter_loggers(requested.change?, validate_only).map(|()| None);
         }
-        CLIENT_METRICS | GROUP if wanted.name.is_empty() => {
-            return Err(Refused::invalid("the resource needs a name"));
+        CLIENT_METRICS | GROUP if requested.name.is_empty() => {
+            return Err(ResourceError::invalid("the resource needs a name"));
         }
-        CLIENT_METRICS => ConfigResource::ClientMetrics(wanted.name.to_owned()),
-        GROUP => ConfigResource::Group(wanted.name.to_owned()),
-        odd => return Err(Refused::invalid(format!("there is no resource type {odd}"))),
+        CLIENT_METRICS => ConfigResource::ClientMetrics(requested.name.to_owned()),
+        GROUP => ConfigResource::Group(requested.name.to_owned()),
+        invalid => {
+            return Err(ResourceError::invalid(format!(
+                "there is no resource type {invalid}"
+            )));
+        }
     };
-    let change = wanted.change?;
-    for (key, value) in change.given() {
-        fits_here(call, &resource, key, value)?;
+    let change = requested.change?;
+    for (key, value) in change.new_values() {
+        validate_locally(ctx, &resource, key, value)?;
     }
     Ok(Some(v1::ConfigAlteration {
         resource: Some((&resource).into()),
-        wish: Some(wish(change)),
+        wish: Some(to_proto_change(change)),
     }))
 }
 
 /// What the controller cannot judge: names of directories, numbers of threads, and regular expressions.
-fn fits_here(call: &Call, resource: &ConfigResource, key: &str, value: &str) -> Result<(), Refused> {
+fn validate_locally(
+    ctx: &RequestContext,
+    resource: &ConfigResource,
+    key: &str,
+    value: &str,
+) -> Result<(), ResourceError> {
     match resource {
         ConfigResource::Broker(_) if key == CORDONED_LOG_DIRS => {
-            let places = cordoned_indexes(value, &call.node.settings.log_dirs);
-            places.map(drop).map_err(|why| Refused::invalid(why.to_string()))
+            let indexes = cordoned_indexes(value, &ctx.node.settings.log_dirs);
+            indexes
+                .map(drop)
+                .map_err(|reason| ResourceError::invalid(reason.to_string()))
         }
         ConfigResource::Broker(_) | ConfigResource::ClusterDefault => {
-            threads::step_is_small(call, resource, key, value).map_err(Refused::invalid)
+            threads::validate_thread_count_change(ctx, resource, key, value).map_err(ResourceError::invalid)
         }
         ConfigResource::ClientMetrics(_) => match_patterns(key, value).try_for_each(|pattern| {
             let built = regex::RegexBuilder::new(pattern)
                 .size_limit(PATTERN_BYTES_MAX)
                 .build();
-            let why = || format!("match: {pattern:?} is no regular expression");
+            let reason = || format!("match: {pattern:?} is no regular expression");
             match built {
                 // It is sound, and nothing runs it.
                 Ok(_) | Err(regex::Error::CompiledTooBig(_)) => Ok(()),
-                Err(_) => Err(Refused::because(ErrorCode::INVALID_CONFIG, why())),
+                Err(_) => Err(ResourceError::new(ErrorCode::INVALID_CONFIG, reason())),
             }
         }),
         _ => Ok(()),
@@ -258,21 +283,21 @@ fn fits_here(call: &Call, resource: &ConfigResource, key: &str, value: &str) -> 
 }
 
 /// A broker is asked of itself: its own values are checked where they will hold.
-fn this_broker(call: &Call, name: &str) -> Result<BrokerId, Refused> {
+fn require_local_broker(ctx: &RequestContext, name: &str) -> Result<BrokerId, ResourceError> {
     match name.parse().map(BrokerId) {
-        Ok(id) if id == call.node.id => Ok(id),
-        Ok(id) => Err(Refused::invalid(format!(
+        Ok(id) if id == ctx.node.id => Ok(id),
+        Ok(id) => Err(ResourceError::invalid(format!(
             "this is broker {}, not {id}; ask that one",
-            call.node.id
+            ctx.node.id
         ))),
-        Err(_) => Err(Refused::invalid("a broker's name is its number")),
+        Err(_) => Err(ResourceError::invalid("a broker's name is its number")),
     }
 }
 
-fn wish(change: Change) -> Wish {
+fn to_proto_change(change: ConfigChange) -> Wish {
     use v1::config_operation::Operation as Sent;
     match change {
-        Change::Replace(pairs) => Wish::Replace(v1::ConfigEntries {
+        ConfigChange::Replace(pairs) => Wish::Replace(v1::ConfigEntries {
             entries: pairs
                 .into_iter()
                 .map(|(key, value)| v1::ConfigEntry {
@@ -281,16 +306,16 @@ fn wish(change: Change) -> Wish {
                 })
                 .collect(),
         }),
-        Change::Adjust(operations) => Wish::Adjust(v1::ConfigOperations {
+        ConfigChange::Incremental(operations) => Wish::Adjust(v1::ConfigOperations {
             operations: operations
                 .into_iter()
                 .map(|(key, operation)| v1::ConfigOperation {
                     key,
                     operation: Some(match operation {
-                        Operation::Set(value) => Sent::Set(value),
-                        Operation::Delete => Sent::Delete(true),
-                        Operation::Append(items) => Sent::Append(items),
-                        Operation::Subtract(items) => Sent::Subtract(items),
+                        AlterConfigOp::Set(value) => Sent::Set(value),
+                        AlterConfigOp::Delete => Sent::Delete(true),
+                        AlterConfigOp::Append(items) => Sent::Append(items),
+                        AlterConfigOp::Subtract(items) => Sent::Subtract(items),
                     }),
                 })
                 .collect(),
@@ -299,66 +324,81 @@ fn wish(change: Change) -> Wish {
 }
 
 async fn forward(
-    call: &Call,
+    ctx: &RequestContext,
     resources: Vec<v1::ConfigAlteration>,
     validate_only: bool,
-) -> Vec<Result<(), Refused>> {
+) -> Vec<Result<(), ResourceError>> {
     let count = resources.len();
     let command = v1::AlterConfigsRequest {
-        caller: Some(call.caller()),
+        caller: Some(ctx.caller()),
         resources,
         validate_only,
     };
-    let reply = match call.node.forward_timeless(command).await {
+    let reply = match ctx.node.forward_with_default_timeout(command).await {
         Ok(reply) => reply,
         Err(error) => {
-            let code = errors::of_unforwarded(error);
-            return vec![Err(Refused::because(code, error.to_string())); count];
+            let code = errors::code_for_forward_error(error);
+            return vec![Err(ResourceError::new(code, error.to_string())); count];
         }
     };
-    let said = |refusal: &v1::Refusal| Err(Refused::because(errors::of_refusal(refusal), &refusal.message));
+    let to_error = |refusal: &v1::Refusal| {
+        Err(ResourceError::new(
+            errors::code_for_refusal(refusal),
+            &refusal.message,
+        ))
+    };
     if let Some(refusal) = &reply.refusal {
-        return vec![said(refusal); count];
+        return vec![to_error(refusal); count];
     }
     if !validate_only {
-        call.node.until_visible(reply.visible_at, VISIBLE_WITHIN_MS).await;
+        ctx.node
+            .wait_until_visible(reply.visible_at, METADATA_WAIT_TIMEOUT_MS)
+            .await;
     }
     let results = reply
         .resources
         .iter()
-        .map(|result| result.refused.as_ref().map_or(Ok(()), said));
-    let missing = Err(Refused::because(errors::CRASHED, "the controller sent no result"));
+        .map(|result| result.refused.as_ref().map_or(Ok(()), to_error));
+    let missing = Err(ResourceError::new(
+        errors::HANDLER_PANICKED,
+        "the controller sent no result",
+    ));
     results.chain(std::iter::repeat(missing)).take(count).collect()
 }
 
 /// Levels of the loggers of this process, of which there is one. They hold until it ends.
-fn loggers(change: Change, validate_only: bool) -> Result<(), Refused> {
+fn alter_loggers(change: ConfigChange, validate_only: bool) -> Result<(), ResourceError> {
     let operations = match change {
-        Change::Replace(pairs) => pairs
+        ConfigChange::Replace(pairs) => pairs
             .into_iter()
-            .map(|(logger, level)| (logger, Operation::Set(level)))
+            .map(|(logger, level)| (logger, AlterConfigOp::Set(level)))
             .collect(),
-        Change::Adjust(operations) => operations,
+        ConfigChange::Incremental(operations) => operations,
     };
-    let odd = |message: String| Refused::because(ErrorCode::INVALID_CONFIG, message);
-    let mut wanted = None;
+    let invalid = |message: String| ResourceError::new(ErrorCode::INVALID_CONFIG, message);
+    let mut requested = None;
     for (logger, operation) in operations {
         let is_root = logger == log_level::ROOT;
         match operation {
-            Operation::Append(_) | Operation::Subtract(_) => {
-                return Err(Refused::invalid("a level is no list: nothing can be added to it"));
+            AlterConfigOp::Append(_) | AlterConfigOp::Subtract(_) => {
+                return Err(ResourceError::invalid(
+                    "a level is no list: nothing can be added to it",
+                ));
             }
-            _ if !is_root => return Err(odd(format!("there is no logger {logger:?}"))),
-            Operation::Delete => return Err(Refused::invalid("the root logger always has a level")),
-            Operation::Set(level) => {
-                let level = log_level::parse(&level).ok_or_else(|| odd(format!("{level:?} is no level")))?;
-                wanted = Some(level);
+            _ if !is_root => return Err(invalid(format!("there is no logger {logger:?}"))),
+            AlterConfigOp::Delete => {
+                return Err(ResourceError::invalid("the root logger always has a level"));
+            }
+            AlterConfigOp::Set(level) => {
+                let level =
+                    log_level::parse(&level).ok_or_else(|| invalid(format!("{level:?} is no level")))?;
+                requested = Some(level);
             }
         }
     }
-    match wanted {
+    match requested {
         Some(level) if !validate_only => {
-            log_level::set(level).map_err(|why| Refused::because(errors::CRASHED, why))
+            log_level::set(level).map_err(|reason| ResourceError::new(errors::HANDLER_PANICKED, reason))
         }
         _ => Ok(()),
     }

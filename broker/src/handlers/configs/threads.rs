@@ -2,9 +2,9 @@
 
 use metadata::record::ConfigResource;
 
-use crate::handlers::call::Call;
+use crate::handlers::call::RequestContext;
 
-const KEYS: [&str; 5] = [
+const THREAD_COUNT_KEYS: [&str; 5] = [
     "background.threads",
     "num.io.threads",
     "num.network.threads",
@@ -13,26 +13,26 @@ const KEYS: [&str; 5] = [
 ];
 
 /// Whether this broker can go to `value` from what it goes by. What is no number is for the controller to refuse.
-pub(super) fn step_is_small(
-    call: &Call,
+pub(super) fn validate_thread_count_change(
+    ctx: &RequestContext,
     resource: &ConfigResource,
     key: &str,
     value: &str,
 ) -> Result<(), String> {
     let number = |text: &str| text.trim().parse::<i64>().ok();
-    let given = |resource: &ConfigResource| call.image.config(resource, key).and_then(number);
-    let own = given(&ConfigResource::Broker(call.node.id));
-    let is_overruled = own.is_some() && *resource == ConfigResource::ClusterDefault;
-    let Some(wanted) = number(value).filter(|_| KEYS.contains(&key) && !is_overruled) else {
+    let provided = |resource: &ConfigResource| ctx.image.config(resource, key).and_then(number);
+    let broker_config = provided(&ConfigResource::Broker(ctx.node.id));
+    let is_overridden = broker_config.is_some() && *resource == ConfigResource::ClusterDefault;
+    let Some(requested) = number(value).filter(|_| THREAD_COUNT_KEYS.contains(&key) && !is_overridden) else {
         return Ok(());
     };
-    let now = own.or_else(|| given(&ConfigResource::ClusterDefault));
-    let now = now.unwrap_or_else(|| call.node.config.integer(key));
-    let (least, most) = ((now / 2).max(1), now * 2);
-    match (least..=most).contains(&wanted) {
+    let current = broker_config.or_else(|| provided(&ConfigResource::ClusterDefault));
+    let current = current.unwrap_or_else(|| ctx.node.config.integer(key));
+    let (min, max) = ((current / 2).max(1), current * 2);
+    match (min..=max).contains(&requested) {
         true => Ok(()),
         false => Err(format!(
-            "{key} is {now}, and goes to {least} to {most} in one step; go to {wanted} in several"
+            "{key} is {current}, and goes to {min} to {max} in one step; go to {requested} in several"
         )),
     }
 }

@@ -9,13 +9,13 @@ use wire::messages::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, D
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Answers the request.
-pub async fn answer(call: Call, request: DeleteGroupsRequest) -> DeleteGroupsResponse {
+pub async fn handle(ctx: RequestContext, request: DeleteGroupsRequest) -> DeleteGroupsResponse {
     let mut results = Vec::with_capacity(request.groups_names.len());
-    for group in group::each_once(&request.groups_names) {
-        results.push(result(group, delete(&call, group).await));
+    for group in group::dedup(&request.groups_names) {
+        results.push(to_result(group, delete(&ctx, group).await));
     }
     DeleteGroupsResponse {
         results,
@@ -23,21 +23,21 @@ pub async fn answer(call: Call, request: DeleteGroupsRequest) -> DeleteGroupsRes
     }
 }
 
-async fn delete(call: &Call, group: &str) -> ErrorCode {
-    if !group::may(call, Operation::Delete, group) {
+async fn delete(ctx: &RequestContext, group: &str) -> ErrorCode {
+    if !group::authorize(ctx, Operation::Delete, group) {
         return ErrorCode::GROUP_AUTHORIZATION_FAILED;
     }
     if group.is_empty() {
-        return errors::of_group(Refusal::InvalidGroupId);
+        return errors::code_for_group(Refusal::InvalidGroupId);
     }
-    match group::ask(call, group, Request::Delete(group.into())).await {
-        Ok(Reply::Delete(result)) => group::code(result),
-        Ok(_) => group::mismatch(),
+    match group::call_coordinator(ctx, group, Request::Delete(group.into())).await {
+        Ok(Reply::Delete(result)) => group::result_code(result),
+        Ok(_) => group::unexpected_reply(),
         Err(code) => code,
     }
 }
 
-fn result(group: &str, error_code: ErrorCode) -> DeletableGroupResult {
+fn to_result(group: &str, error_code: ErrorCode) -> DeletableGroupResult {
     DeletableGroupResult {
         group_id: group.to_owned(),
         error_code,
@@ -45,13 +45,13 @@ fn result(group: &str, error_code: ErrorCode) -> DeletableGroupResult {
     }
 }
 
-impl Refusable for DeleteGroupsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DeleteGroupsResponse> {
+impl ErrorResponse for DeleteGroupsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DeleteGroupsResponse> {
         Some(DeleteGroupsResponse {
             results: self
                 .groups_names
                 .iter()
-                .map(|group| result(group, code))
+                .map(|group| to_result(group, code))
                 .collect(),
             ..Default::default()
         })

@@ -10,17 +10,17 @@ use wire::messages::describe_groups::{
 };
 
 use super::group;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::operations;
 
 /// First version that says that a group is not there.
-const KNOWS_MISSING_GROUPS: i16 = 6;
+const GROUP_NOT_FOUND_MIN_VERSION: i16 = 6;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: DescribeGroupsRequest) -> DescribeGroupsResponse {
+pub async fn handle(ctx: RequestContext, request: DescribeGroupsRequest) -> DescribeGroupsResponse {
     let mut described = Vec::with_capacity(request.groups.len());
     for group in &request.groups {
-        described.push(one(&call, &request, group).await);
+        described.push(handle_one(&ctx, &request, group).await);
     }
     DescribeGroupsResponse {
         groups: described,
@@ -28,36 +28,36 @@ pub async fn answer(call: Call, request: DescribeGroupsRequest) -> DescribeGroup
     }
 }
 
-async fn one(call: &Call, request: &DescribeGroupsRequest, group: &str) -> DescribedGroup {
-    if !group::may(call, Operation::Describe, group) {
-        return failed(group, ErrorCode::GROUP_AUTHORIZATION_FAILED);
+async fn handle_one(ctx: &RequestContext, request: &DescribeGroupsRequest, group: &str) -> DescribedGroup {
+    if !group::authorize(ctx, Operation::Describe, group) {
+        return error_result(group, ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     let operations = if request.include_authorized_operations {
-        operations::of(call, ResourceType::Group, group)
+        operations::for_resource(ctx, ResourceType::Group, group)
     } else {
-        operations::NOT_ASKED
+        operations::OMITTED
     };
-    match group::ask(call, group, Request::Describe(group.into())).await {
+    match group::call_coordinator(ctx, group, Request::Describe(group.into())).await {
         Ok(Reply::Describe(Some(found))) => DescribedGroup {
             authorized_operations: operations,
-            ..shown(group, found)
+            ..to_response(group, found)
         },
-        Ok(Reply::Describe(None)) if KNOWS_MISSING_GROUPS <= call.version.0 => DescribedGroup {
+        Ok(Reply::Describe(None)) if GROUP_NOT_FOUND_MIN_VERSION <= ctx.version.0 => DescribedGroup {
             error_message: Some(format!("group {group} not found")),
             group_state: "Dead".to_owned(),
-            ..failed(group, ErrorCode::GROUP_ID_NOT_FOUND)
+            ..error_result(group, ErrorCode::GROUP_ID_NOT_FOUND)
         },
         Ok(Reply::Describe(None)) => DescribedGroup {
             group_state: "Dead".to_owned(),
             authorized_operations: operations,
-            ..failed(group, ErrorCode::NONE)
+            ..error_result(group, ErrorCode::NONE)
         },
-        Ok(_) => failed(group, group::mismatch()),
-        Err(code) => failed(group, code),
+        Ok(_) => error_result(group, group::unexpected_reply()),
+        Err(code) => error_result(group, code),
     }
 }
 
-fn shown(group: &str, found: GroupDescription) -> DescribedGroup {
+fn to_response(group: &str, found: GroupDescription) -> DescribedGroup {
     let member = |member: DescribedMember| DescribedGroupMember {
         member_id: member.member.as_str().to_owned(),
         group_instance_id: member.instance.map(|instance| instance.as_str().to_owned()),
@@ -76,7 +76,7 @@ fn shown(group: &str, found: GroupDescription) -> DescribedGroup {
     }
 }
 
-fn failed(group: &str, error_code: ErrorCode) -> DescribedGroup {
+fn error_result(group: &str, error_code: ErrorCode) -> DescribedGroup {
     DescribedGroup {
         error_code,
         group_id: group.to_owned(),
@@ -84,10 +84,14 @@ fn failed(group: &str, error_code: ErrorCode) -> DescribedGroup {
     }
 }
 
-impl Refusable for DescribeGroupsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DescribeGroupsResponse> {
+impl ErrorResponse for DescribeGroupsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeGroupsResponse> {
         Some(DescribeGroupsResponse {
-            groups: self.groups.iter().map(|group| failed(group, code)).collect(),
+            groups: self
+                .groups
+                .iter()
+                .map(|group| error_result(group, code))
+                .collect(),
             ..Default::default()
         })
     }

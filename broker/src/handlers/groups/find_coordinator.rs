@@ -9,8 +9,8 @@ use wire::ErrorCode;
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 
 use super::group;
-use crate::handlers::call::{Call, Refusable};
-use crate::handlers::partitions::{self, Leadership};
+use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::partitions::{self, LeaderStatus};
 use crate::handlers::topics::auto_create;
 
 /// Groups.
@@ -20,15 +20,15 @@ const TRANSACTION: i8 = 1;
 /// Share group state partitions, from version 6 on.
 const SHARE: i8 = 2;
 
-const NOT_ALLOWED: &str = "the client may not look for this coordinator";
+const UNAUTHORIZED_MESSAGE: &str = "the client may not look for this coordinator";
 
 /// Where the keys of a request stand, and how errors go out.
-const BATCHED_FROM: i16 = 4;
+const BATCHED_MIN_VERSION: i16 = 4;
 
 /// Answers the request.
-pub fn answer(call: &Call, request: &FindCoordinatorRequest) -> FindCoordinatorResponse {
-    if call.version.0 < BATCHED_FROM {
-        let found = find(call, request.key_type, &request.key);
+pub fn handle(ctx: &RequestContext, request: &FindCoordinatorRequest) -> FindCoordinatorResponse {
+    if ctx.version.0 < BATCHED_MIN_VERSION {
+        let found = find(ctx, request.key_type, &request.key);
         return FindCoordinatorResponse {
             error_code: found.error_code,
             error_message: found.error_message,
@@ -41,45 +41,46 @@ pub fn answer(call: &Call, request: &FindCoordinatorRequest) -> FindCoordinatorR
     let coordinators = request
         .coordinator_keys
         .iter()
-        .map(|key| find(call, request.key_type, key));
+        .map(|key| find(ctx, request.key_type, key));
     FindCoordinatorResponse {
         coordinators: coordinators.collect(),
         ..Default::default()
     }
 }
 
-fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
+fn find(ctx: &RequestContext, key_type: i8, key: &str) -> Coordinator {
     match key_type {
-        GROUP if !group::may(call, Operation::Describe, key) => {
-            refused(call, key, ErrorCode::GROUP_AUTHORIZATION_FAILED)
+        GROUP if !group::authorize(ctx, Operation::Describe, key) => {
+            unauthorized(ctx, key, ErrorCode::GROUP_AUTHORIZATION_FAILED)
         }
-        TRANSACTION if !call.may(Operation::Describe, ResourceType::TransactionalId, key) => {
-            refused(call, key, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+        TRANSACTION if !ctx.authorize(Operation::Describe, ResourceType::TransactionalId, key) => {
+            unauthorized(ctx, key, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
         }
-        GROUP => of(call, CoordinatorType::Groups, key),
-        TRANSACTION => of(call, CoordinatorType::Transactions, key),
-        SHARE if call.version.0 < 6 => invalid(key, ""),
-        SHARE if !call.may_on_cluster(Operation::ClusterAction) => {
-            failed(key, ErrorCode::CLUSTER_AUTHORIZATION_FAILED, NOT_ALLOWED)
+        GROUP => find_leader(ctx, CoordinatorType::Groups, key),
+        TRANSACTION => find_leader(ctx, CoordinatorType::Transactions, key),
+        SHARE if ctx.version.0 < 6 => invalid(key, ""),
+        SHARE if !ctx.authorize_cluster(Operation::ClusterAction) => {
+            error_result(key, ErrorCode::CLUSTER_AUTHORIZATION_FAILED, UNAUTHORIZED_MESSAGE)
         }
         SHARE if !is_share_key(key) => invalid(key, "a share coordinator's key is group:topicId:partition"),
-        SHARE => unavailable(call, key, "no such coordinator runs in this cluster yet"),
+        SHARE => unavailable(ctx, key, "no such coordinator runs in this cluster yet"),
         other => invalid(key, &format!("no coordinator has type {other}")),
     }
 }
 
 /// The leader of the key's partition; the topic is made when it is first needed (G-1).
-fn of(call: &Call, kind: CoordinatorType, key: &str) -> Coordinator {
-    let Some((_, partition)) = coordinator::coordinator_partition(&call.image, kind, key) else {
-        auto_create::ask_for_internal(call, kind);
-        return unavailable(call, key, "the topic of these coordinators is being created");
+fn find_leader(ctx: &RequestContext, kind: CoordinatorType, key: &str) -> Coordinator {
+    let Some((_, partition)) = coordinator::coordinator_partition(&ctx.image, kind, key) else {
+        auto_create::create_internal_topic(ctx, kind);
+        return unavailable(ctx, key, "the topic of these coordinators is being created");
     };
-    let Leadership::At(leader) = partitions::leadership(&call.image, &call.listener, partition) else {
-        return unavailable(call, key, "nobody coordinates this at the moment");
+    let LeaderStatus::Available(leader) = partitions::leader_status(&ctx.image, &ctx.listener, partition)
+    else {
+        return unavailable(ctx, key, "nobody coordinates this at the moment");
     };
-    let broker = call.image.brokers.get(&leader);
-    let Some(endpoint) = broker.and_then(|broker| broker.endpoint(&call.listener)) else {
-        return unavailable(call, key, "its coordinator is not reachable from here");
+    let broker = ctx.image.brokers.get(&leader);
+    let Some(endpoint) = broker.and_then(|broker| broker.endpoint(&ctx.listener)) else {
+        return unavailable(ctx, key, "its coordinator is not reachable from here");
     };
     Coordinator {
         key: key.to_owned(),
@@ -87,33 +88,44 @@ fn of(call: &Call, kind: CoordinatorType, key: &str) -> Coordinator {
         host: endpoint.host.clone(),
         port: i32::from(endpoint.port),
         // A text in versions 1 to 3, an empty one from 4 on.
-        error_message: Some(if call.version.0 < BATCHED_FROM { "NONE" } else { "" }.to_owned()),
+        error_message: Some(
+            if ctx.version.0 < BATCHED_MIN_VERSION {
+                "NONE"
+            } else {
+                ""
+            }
+            .to_owned(),
+        ),
         ..Default::default()
     }
 }
 
-fn unavailable(call: &Call, key: &str, why: &str) -> Coordinator {
-    failed(
+fn unavailable(ctx: &RequestContext, key: &str, reason: &str) -> Coordinator {
+    error_result(
         key,
         ErrorCode::COORDINATOR_NOT_AVAILABLE,
-        in_old_versions(call, why),
+        legacy_message(ctx, reason),
     )
 }
 
-fn refused(call: &Call, key: &str, error_code: ErrorCode) -> Coordinator {
-    failed(key, error_code, in_old_versions(call, NOT_ALLOWED))
+fn unauthorized(ctx: &RequestContext, key: &str, error_code: ErrorCode) -> Coordinator {
+    error_result(key, error_code, legacy_message(ctx, UNAUTHORIZED_MESSAGE))
 }
 
 /// From version 4 on most errors have no words.
-fn in_old_versions<'a>(call: &Call, why: &'a str) -> &'a str {
-    if call.version.0 < BATCHED_FROM { why } else { "" }
+fn legacy_message<'a>(ctx: &RequestContext, reason: &'a str) -> &'a str {
+    if ctx.version.0 < BATCHED_MIN_VERSION {
+        reason
+    } else {
+        ""
+    }
 }
 
 fn invalid(key: &str, message: &str) -> Coordinator {
-    failed(key, ErrorCode::INVALID_REQUEST, message)
+    error_result(key, ErrorCode::INVALID_REQUEST, message)
 }
 
-fn failed(key: &str, error_code: ErrorCode, message: &str) -> Coordinator {
+fn error_result(key: &str, error_code: ErrorCode, message: &str) -> Coordinator {
     Coordinator {
         key: key.to_owned(),
         node_id: -1,
@@ -132,8 +144,12 @@ fn is_share_key(key: &str) -> bool {
     partition && topic && parts.next().is_some_and(|group| !group.is_empty())
 }
 
-fn refusal(request: &FindCoordinatorRequest, call: &Call, code: ErrorCode) -> FindCoordinatorResponse {
-    if call.version.0 < BATCHED_FROM {
+fn error_response(
+    request: &FindCoordinatorRequest,
+    ctx: &RequestContext,
+    code: ErrorCode,
+) -> FindCoordinatorResponse {
+    if ctx.version.0 < BATCHED_MIN_VERSION {
         return FindCoordinatorResponse {
             error_code: code,
             node_id: -1,
@@ -141,16 +157,19 @@ fn refusal(request: &FindCoordinatorRequest, call: &Call, code: ErrorCode) -> Fi
             ..Default::default()
         };
     }
-    let coordinators = request.coordinator_keys.iter().map(|key| failed(key, code, ""));
+    let coordinators = request
+        .coordinator_keys
+        .iter()
+        .map(|key| error_result(key, code, ""));
     FindCoordinatorResponse {
         coordinators: coordinators.collect(),
         ..Default::default()
     }
 }
 
-impl Refusable for FindCoordinatorRequest {
-    fn refused(&self, call: &Call, code: ErrorCode) -> Option<FindCoordinatorResponse> {
-        Some(refusal(self, call, code))
+impl ErrorResponse for FindCoordinatorRequest {
+    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<FindCoordinatorResponse> {
+        Some(error_response(self, ctx, code))
     }
 }
 

@@ -8,12 +8,12 @@ use wire::ErrorCode;
 use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 
 use super::group;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Answers the request.
-pub async fn answer(call: Call, request: HeartbeatRequest) -> HeartbeatResponse {
-    if !group::may(&call, Operation::Read, &request.group_id) {
-        return refused(ErrorCode::GROUP_AUTHORIZATION_FAILED);
+pub async fn handle(ctx: RequestContext, request: HeartbeatRequest) -> HeartbeatResponse {
+    if !group::authorize(&ctx, Operation::Read, &request.group_id) {
+        return error_response(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     let group = request.group_id.clone();
     let heartbeat = GroupHeartbeat {
@@ -22,24 +22,24 @@ pub async fn answer(call: Call, request: HeartbeatRequest) -> HeartbeatResponse 
         instance: request.group_instance_id.map(Into::into),
         generation: Generation(request.generation_id),
     };
-    refused(
-        match group::ask(&call, &group, Request::Heartbeat(heartbeat)).await {
-            Ok(Reply::Heartbeat(result)) => group::code(result),
-            Ok(_) => group::mismatch(),
+    error_response(
+        match group::call_coordinator(&ctx, &group, Request::Heartbeat(heartbeat)).await {
+            Ok(Reply::Heartbeat(result)) => group::result_code(result),
+            Ok(_) => group::unexpected_reply(),
             Err(code) => code,
         },
     )
 }
 
-fn refused(error_code: ErrorCode) -> HeartbeatResponse {
+fn error_response(error_code: ErrorCode) -> HeartbeatResponse {
     HeartbeatResponse {
         error_code,
         ..Default::default()
     }
 }
 
-impl Refusable for HeartbeatRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<HeartbeatResponse> {
-        Some(refused(code))
+impl ErrorResponse for HeartbeatRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<HeartbeatResponse> {
+        Some(error_response(code))
     }
 }

@@ -12,45 +12,45 @@ use wire::messages::join_group::{JoinGroupRequest, JoinGroupResponse, JoinGroupR
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// First version in which a newcomer is told its id before it joins.
-const TWO_STEPS_FROM: i16 = 4;
+const MEMBER_ID_REQUIRED_MIN_VERSION: i16 = 4;
 /// First version in which a leader may be told to keep the assignment.
-const SKIPS_FROM: i16 = 9;
+const SKIP_ASSIGNMENT_MIN_VERSION: i16 = 9;
 /// First version with a rebalance timeout of its own.
-const REBALANCE_TIMEOUT_FROM: i16 = 1;
+const REBALANCE_TIMEOUT_MIN_VERSION: i16 = 1;
 /// First version in which "no protocol" is null.
-const NULL_PROTOCOL_FROM: i16 = 7;
+const NULL_PROTOCOL_MIN_VERSION: i16 = 7;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: JoinGroupRequest) -> JoinGroupResponse {
-    if !group::may(&call, Operation::Read, &request.group_id) {
-        return refused(&call, ErrorCode::GROUP_AUTHORIZATION_FAILED, &MemberId::default());
+pub async fn handle(ctx: RequestContext, request: JoinGroupRequest) -> JoinGroupResponse {
+    if !group::authorize(&ctx, Operation::Read, &request.group_id) {
+        return error_response(&ctx, ErrorCode::GROUP_AUTHORIZATION_FAILED, &MemberId::default());
     }
     let group = request.group_id.clone();
     // A coordinator that is not asked hands no id back.
-    match group::ask(&call, &group, Request::Join(join(&call, request))).await {
-        Ok(Reply::Join(Ok(joined))) => accepted(joined),
-        Ok(Reply::Join(Err(JoinGroupError { reason: why, member }))) => {
-            refused(&call, errors::of_group(why), &member)
+    match group::call_coordinator(&ctx, &group, Request::Join(to_join(&ctx, request))).await {
+        Ok(Reply::Join(Ok(joined))) => success_response(joined),
+        Ok(Reply::Join(Err(JoinGroupError { reason, member }))) => {
+            error_response(&ctx, errors::code_for_group(reason), &member)
         }
-        Ok(_) => refused(&call, group::mismatch(), &MemberId::default()),
-        Err(code) => refused(&call, code, &MemberId::default()),
+        Ok(_) => error_response(&ctx, group::unexpected_reply(), &MemberId::default()),
+        Err(code) => error_response(&ctx, code, &MemberId::default()),
     }
 }
 
-fn join(call: &Call, request: JoinGroupRequest) -> JoinGroup {
+fn to_join(ctx: &RequestContext, request: JoinGroupRequest) -> JoinGroup {
     let mut bits = [0; 16];
-    call.node.entropy.fill(&mut bits);
-    let version = call.version.0;
+    ctx.node.entropy.fill(&mut bits);
+    let version = ctx.version.0;
     JoinGroup {
         group: request.group_id.into(),
         member: request.member_id.into(),
         instance: request.group_instance_id.map(Into::into),
-        client: group::client(call),
+        client: group::client_info(ctx),
         session_timeout_ms: request.session_timeout_ms,
-        rebalance_timeout_ms: if REBALANCE_TIMEOUT_FROM <= version {
+        rebalance_timeout_ms: if REBALANCE_TIMEOUT_MIN_VERSION <= version {
             request.rebalance_timeout_ms
         } else {
             request.session_timeout_ms
@@ -61,25 +61,25 @@ fn join(call: &Call, request: JoinGroupRequest) -> JoinGroup {
             .into_iter()
             .map(|protocol| Protocol {
                 name: protocol.name,
-                metadata: group::kept(&protocol.metadata),
+                metadata: group::copy_bytes(&protocol.metadata),
             })
             .collect(),
         capabilities: JoinCapabilities {
-            requires_known_member_id: TWO_STEPS_FROM <= version,
-            supports_skip_assignment: SKIPS_FROM <= version,
+            requires_known_member_id: MEMBER_ID_REQUIRED_MIN_VERSION <= version,
+            supports_skip_assignment: SKIP_ASSIGNMENT_MIN_VERSION <= version,
         },
-        member_id_suffix: dashed(Uuid::from_random_bits(u128::from_be_bytes(bits))),
+        member_id_suffix: format_uuid(Uuid::from_random_bits(u128::from_be_bytes(bits))),
     }
 }
 
 /// An id as `8-4-4-4-12` hexadecimal digits, as member ids have always ended (G-9).
-fn dashed(id: Uuid) -> String {
+fn format_uuid(id: Uuid) -> String {
     let digits = format!("{:032x}", id.0);
     let parts = [0..8, 8..12, 12..16, 16..20, 20..32].map(|range| &digits[range]);
     parts.join("-")
 }
 
-fn accepted(joined: JoinGroupResult) -> JoinGroupResponse {
+fn success_response(joined: JoinGroupResult) -> JoinGroupResponse {
     JoinGroupResponse {
         generation_id: joined.generation.0,
         protocol_type: Some(joined.protocol_type),
@@ -100,20 +100,20 @@ fn accepted(joined: JoinGroupResult) -> JoinGroupResponse {
     }
 }
 
-fn refused(call: &Call, error_code: ErrorCode, member: &MemberId) -> JoinGroupResponse {
+fn error_response(ctx: &RequestContext, error_code: ErrorCode, member: &MemberId) -> JoinGroupResponse {
     JoinGroupResponse {
         error_code,
         generation_id: -1,
         protocol_type: None,
-        protocol_name: (call.version.0 < NULL_PROTOCOL_FROM).then(String::new),
+        protocol_name: (ctx.version.0 < NULL_PROTOCOL_MIN_VERSION).then(String::new),
         member_id: member.as_str().to_owned(),
         ..Default::default()
     }
 }
 
-impl Refusable for JoinGroupRequest {
-    fn refused(&self, call: &Call, code: ErrorCode) -> Option<JoinGroupResponse> {
-        Some(refused(call, code, &self.member_id.as_str().into()))
+impl ErrorResponse for JoinGroupRequest {
+    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<JoinGroupResponse> {
+        Some(error_response(ctx, code, &self.member_id.as_str().into()))
     }
 }
 
@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn a_random_part_has_the_shape_that_clients_know() {
-        let id = dashed(Uuid::from_random_bits(u128::MAX));
+        let id = format_uuid(Uuid::from_random_bits(u128::MAX));
         assert_eq!(id.len(), 36);
         assert_eq!(&id[13..15], "-4");
     }

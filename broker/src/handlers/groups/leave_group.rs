@@ -9,37 +9,42 @@ use wire::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberR
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// First version with a list.
-const LISTS_FROM: i16 = 3;
+const BATCHED_MIN_VERSION: i16 = 3;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: LeaveGroupRequest) -> LeaveGroupResponse {
-    if !group::may(&call, Operation::Read, &request.group_id) {
-        return refused(ErrorCode::GROUP_AUTHORIZATION_FAILED);
+pub async fn handle(ctx: RequestContext, request: LeaveGroupRequest) -> LeaveGroupResponse {
+    if !group::authorize(&ctx, Operation::Read, &request.group_id) {
+        return error_response(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
-    let members: Vec<(MemberId, Option<InstanceId>)> = if call.version.0 < LISTS_FROM {
+    let members: Vec<(MemberId, Option<InstanceId>)> = if ctx.version.0 < BATCHED_MIN_VERSION {
         vec![(request.member_id.as_str().into(), None)]
     } else {
-        let one = |member: &wire::messages::leave_group::MemberIdentity| {
+        let entry = |member: &wire::messages::leave_group::MemberIdentity| {
             let instance = member.group_instance_id.as_deref().map(InstanceId::from);
             (member.member_id.as_str().into(), instance)
         };
-        request.members.iter().map(one).collect()
+        request.members.iter().map(entry).collect()
     };
     let leave = LeaveGroup {
         group: request.group_id.as_str().into(),
         members,
     };
-    let results = match group::ask(&call, &request.group_id, Request::Leave(leave)).await {
+    let results = match group::call_coordinator(&ctx, &request.group_id, Request::Leave(leave)).await {
         Ok(Reply::Leave(Ok(results))) => results,
-        Ok(Reply::Leave(Err(why))) => return refused(errors::of_group(why)),
-        Ok(_) => return refused(group::mismatch()),
-        Err(code) => return refused(code),
+        Ok(Reply::Leave(Err(reason))) => return error_response(errors::code_for_group(reason)),
+        Ok(_) => return error_response(group::unexpected_reply()),
+        Err(code) => return error_response(code),
     };
-    if call.version.0 < LISTS_FROM {
-        return refused(results.into_iter().next().map_or(ErrorCode::NONE, group::code));
+    if ctx.version.0 < BATCHED_MIN_VERSION {
+        return error_response(
+            results
+                .into_iter()
+                .next()
+                .map_or(ErrorCode::NONE, group::result_code),
+        );
     }
     let named = request.members.into_iter().zip(results);
     LeaveGroupResponse {
@@ -47,22 +52,22 @@ pub async fn answer(call: Call, request: LeaveGroupRequest) -> LeaveGroupRespons
             .map(|(member, result)| MemberResponse {
                 member_id: member.member_id,
                 group_instance_id: member.group_instance_id,
-                error_code: group::code(result),
+                error_code: group::result_code(result),
             })
             .collect(),
         ..Default::default()
     }
 }
 
-fn refused(error_code: ErrorCode) -> LeaveGroupResponse {
+fn error_response(error_code: ErrorCode) -> LeaveGroupResponse {
     LeaveGroupResponse {
         error_code,
         ..Default::default()
     }
 }
 
-impl Refusable for LeaveGroupRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<LeaveGroupResponse> {
-        Some(refused(code))
+impl ErrorResponse for LeaveGroupRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<LeaveGroupResponse> {
+        Some(error_response(code))
     }
 }

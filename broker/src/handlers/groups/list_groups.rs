@@ -9,37 +9,39 @@ use wire::ErrorCode;
 use wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// The kind of all groups that are coordinated here.
 const CLASSIC: &str = "classic";
 
 /// Answers the request.
-pub async fn answer(call: Call, request: ListGroupsRequest) -> ListGroupsResponse {
-    let listing = call
+pub async fn handle(ctx: RequestContext, request: ListGroupsRequest) -> ListGroupsResponse {
+    let listing = ctx
         .node
         .coordinators
-        .list(&call.image, call.node.id, CoordinatorType::Groups)
+        .list(&ctx.image, ctx.node.id, CoordinatorType::Groups)
         .await;
-    let is_wanted = |filter: &[String], word: &str| {
+    let matches_filter = |filter: &[String], word: &str| {
         filter.is_empty()
             || filter
                 .iter()
-                .any(|wanted| wanted.trim().eq_ignore_ascii_case(word))
+                .any(|requested| requested.trim().eq_ignore_ascii_case(word))
     };
-    let is_kind_wanted = is_wanted(&request.types_filter, CLASSIC);
+    let matches_type = matches_filter(&request.types_filter, CLASSIC);
     // Whoever may describe the cluster sees all.
-    let is_all_open = call.might_on_cluster(Operation::Describe);
-    let is_open = |group: &str| is_all_open || call.might(Operation::Describe, ResourceType::Group, group);
+    let is_cluster_authorized = ctx.authorize_cluster_quietly(Operation::Describe);
+    let is_authorized = |group: &str| {
+        is_cluster_authorized || ctx.authorize_quietly(Operation::Describe, ResourceType::Group, group)
+    };
     let groups = listing
         .replies
         .into_iter()
-        .flat_map(listed)
-        .filter(|group| is_open(group.group.as_str()))
-        .filter(|group| is_kind_wanted && is_wanted(&request.states_filter, group.state.name()));
+        .flat_map(listed_groups)
+        .filter(|group| is_authorized(group.group.as_str()))
+        .filter(|group| matches_type && matches_filter(&request.states_filter, group.state.name()));
     ListGroupsResponse {
-        error_code: if listing.unanswered == Some(CoordinatorUnavailable::LoadInProgress) {
-            errors::of_unanswered(CoordinatorUnavailable::LoadInProgress)
+        error_code: if listing.unavailable == Some(CoordinatorUnavailable::LoadInProgress) {
+            errors::code_for_coordinator(CoordinatorUnavailable::LoadInProgress)
         } else {
             ErrorCode::NONE
         },
@@ -55,15 +57,15 @@ pub async fn answer(call: Call, request: ListGroupsRequest) -> ListGroupsRespons
     }
 }
 
-fn listed(reply: Reply) -> Vec<GroupListing> {
+fn listed_groups(reply: Reply) -> Vec<GroupListing> {
     match reply {
         Reply::Group(group::Reply::List(groups)) => groups,
         _ => Vec::new(),
     }
 }
 
-impl Refusable for ListGroupsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<ListGroupsResponse> {
+impl ErrorResponse for ListGroupsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ListGroupsResponse> {
         Some(ListGroupsResponse {
             error_code: code,
             ..Default::default()

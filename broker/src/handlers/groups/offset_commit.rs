@@ -16,85 +16,85 @@ use wire::messages::offset_commit::{
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
 
 /// First version that names topics by id.
-const WITH_IDS: i16 = 10;
+const TOPIC_IDS_MIN_VERSION: i16 = 10;
 /// First version that says that a group is not there.
-const KNOWS_MISSING_GROUPS: i16 = 9;
+const GROUP_NOT_FOUND_MIN_VERSION: i16 = 9;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: OffsetCommitRequest) -> OffsetCommitResponse {
-    let stranger = match KNOWS_MISSING_GROUPS <= call.version.0 {
+pub async fn handle(ctx: RequestContext, request: OffsetCommitRequest) -> OffsetCommitResponse {
+    let unknown_group_error = match GROUP_NOT_FOUND_MIN_VERSION <= ctx.version.0 {
         true => Refusal::GroupNotFound,
         false => Refusal::IllegalGeneration,
     };
     let commit = |offsets: Vec<CommittedOffset>| {
-        ask(
-            &call,
+        commit_offsets(
+            &ctx,
             &request.group_id,
             offsets.len(),
-            Request::Commit(of(&request, stranger, offsets)),
+            Request::Commit(to_commit(&request, unknown_group_error, offsets)),
         )
     };
-    answer_with(&call, &request, WITH_IDS <= call.version.0, commit).await
+    handle_with(&ctx, &request, TOPIC_IDS_MIN_VERSION <= ctx.version.0, commit).await
 }
 
 /// Answers a request whose offsets, as far as they are not refused here, `commit` has a code each for.
-pub(super) async fn answer_with<F: Future<Output = Vec<ErrorCode>>>(
-    call: &Call,
+pub(super) async fn handle_with<F: Future<Output = Vec<ErrorCode>>>(
+    ctx: &RequestContext,
     request: &OffsetCommitRequest,
     has_ids: bool,
     commit: impl FnOnce(Vec<CommittedOffset>) -> F,
 ) -> OffsetCommitResponse {
-    if !group::may(call, Operation::Read, &request.group_id) {
-        return refused(request, ErrorCode::GROUP_AUTHORIZATION_FAILED);
+    if !group::authorize(ctx, Operation::Read, &request.group_id) {
+        return error_response(request, ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
-    let mut answered = Answered::default();
+    let mut builder = ResponseBuilder::default();
     let mut offsets = Vec::new();
     // Where each offset's result goes: which topic of the request, which partition.
-    let mut places: Vec<(usize, i32)> = Vec::new();
-    for (place, topic) in request.topics.iter().enumerate() {
-        let is_open = may_read(call, topic, has_ids);
+    let mut indexes: Vec<(usize, i32)> = Vec::new();
+    for (position, topic) in request.topics.iter().enumerate() {
+        let is_authorized = authorize_read(ctx, topic, has_ids);
         for partition in &topic.partitions {
-            let checked = match is_open {
-                true => known(call, topic, partition, has_ids),
+            let checked = match is_authorized {
+                true => resolve(ctx, topic, partition, has_ids),
                 false => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
             };
             match checked {
                 Ok(offset) => {
                     offsets.push(offset);
-                    places.push((place, partition.partition_index));
+                    indexes.push((position, partition.partition_index));
                 }
-                Err(code) => answered.push(topic, partition.partition_index, code),
+                Err(code) => builder.push(topic, partition.partition_index, code),
             }
         }
     }
     if !offsets.is_empty() {
         let codes = commit(offsets).await;
-        for ((place, index), code) in places.into_iter().zip(codes) {
-            answered.push(&request.topics[place], index, code);
+        for ((position, index), code) in indexes.into_iter().zip(codes) {
+            builder.push(&request.topics[position], index, code);
         }
     }
     OffsetCommitResponse {
-        topics: answered.topics,
+        topics: builder.topics,
         ..Default::default()
     }
 }
 
 /// The topics of an answer. Refused partitions come first in each, and topics with any of them first of all (G-42).
 #[derive(Default)]
-struct Answered<'a> {
+struct ResponseBuilder<'a> {
     topics: Vec<OffsetCommitResponseTopic>,
     /// A request may name hundreds of thousands: looking each up among those before it would take minutes.
-    places: HashMap<(&'a str, Uuid), usize>,
+    topic_indexes: HashMap<(&'a str, Uuid), usize>,
 }
 
-impl<'a> Answered<'a> {
+impl<'a> ResponseBuilder<'a> {
     fn push(&mut self, topic: &'a OffsetCommitRequestTopic, partition_index: i32, error_code: ErrorCode) {
-        let place = *self
-            .places
+        let index = *self
+            .topic_indexes
             .entry((&topic.name, topic.topic_id))
             .or_insert_with(|| {
                 self.topics.push(OffsetCommitResponseTopic {
@@ -104,7 +104,7 @@ impl<'a> Answered<'a> {
                 });
                 self.topics.len() - 1
             });
-        self.topics[place].partitions.push(OffsetCommitResponsePartition {
+        self.topics[index].partitions.push(OffsetCommitResponsePartition {
             partition_index,
             error_code,
         });
@@ -112,17 +112,17 @@ impl<'a> Answered<'a> {
 }
 
 /// Whether the client may read the topic. Of one that has an id and is not known there is nothing to ask.
-fn may_read(call: &Call, topic: &OffsetCommitRequestTopic, has_ids: bool) -> bool {
-    let name = match group::topic(call, &topic.name, topic.topic_id, has_ids) {
-        Some(known) => &known.name,
+fn authorize_read(ctx: &RequestContext, topic: &OffsetCommitRequestTopic, has_ids: bool) -> bool {
+    let name = match group::resolve_topic(ctx, &topic.name, topic.topic_id, has_ids) {
+        Some(found) => &found.name,
         None if has_ids => return true,
         None => &topic.name,
     };
-    call.may(Operation::Read, ResourceType::Topic, name)
+    ctx.authorize(Operation::Read, ResourceType::Topic, name)
 }
 
-fn known(
-    call: &Call,
+fn resolve(
+    ctx: &RequestContext,
     topic: &OffsetCommitRequestTopic,
     partition: &OffsetCommitRequestPartition,
     has_ids: bool,
@@ -132,11 +132,11 @@ fn known(
     } else {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
     };
-    let known = group::topic(call, &topic.name, topic.topic_id, has_ids).ok_or(unknown)?;
-    partitions::numbered(known, partition.partition_index).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
+    let found = group::resolve_topic(ctx, &topic.name, topic.topic_id, has_ids).ok_or(unknown)?;
+    partitions::by_index(found, partition.partition_index).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     Ok(CommittedOffset {
-        topic: known.name.as_str().into(),
-        topic_id: Some(known.id),
+        topic: found.name.as_str().into(),
+        topic_id: Some(found.id),
         partition: partition.partition_index,
         offset: partition.committed_offset,
         leader_epoch: Some(partition.committed_leader_epoch).filter(|epoch| 0 <= *epoch),
@@ -145,9 +145,9 @@ fn known(
 }
 
 /// The request as the coordinator takes it.
-pub(super) fn of(
+pub(super) fn to_commit(
     request: &OffsetCommitRequest,
-    stranger: Refusal,
+    unknown_group_error: Refusal,
     offsets: Vec<CommittedOffset>,
 ) -> OffsetCommit {
     OffsetCommit {
@@ -155,7 +155,7 @@ pub(super) fn of(
         member: request.member_id.as_str().into(),
         instance: request.group_instance_id.as_deref().map(Into::into),
         generation: Generation(request.generation_id_or_member_epoch),
-        unknown_group_error: stranger,
+        unknown_group_error,
         retention: u64::try_from(request.retention_time_ms)
             .ok()
             .map(Duration::from_millis),
@@ -164,33 +164,38 @@ pub(super) fn of(
 }
 
 /// One code for each of so many offsets.
-pub(super) async fn ask(call: &Call, group: &str, count: usize, request: Request) -> Vec<ErrorCode> {
+pub(super) async fn commit_offsets(
+    ctx: &RequestContext,
+    group: &str,
+    count: usize,
+    request: Request,
+) -> Vec<ErrorCode> {
     let all = |code: ErrorCode| vec![code; count];
-    match group::ask(call, group, request).await {
-        Ok(Reply::Commit(Ok(results))) => results.into_iter().map(group::code).collect(),
-        Ok(Reply::Commit(Err(why))) => all(errors::of_group(why)),
-        Ok(_) => all(group::mismatch()),
+    match group::call_coordinator(ctx, group, request).await {
+        Ok(Reply::Commit(Ok(results))) => results.into_iter().map(group::result_code).collect(),
+        Ok(Reply::Commit(Err(reason))) => all(errors::code_for_group(reason)),
+        Ok(_) => all(group::unexpected_reply()),
         Err(code) => all(code),
     }
 }
 
 /// Every partition with this code.
-pub(super) fn refused(request: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
-    let mut answered = Answered::default();
+pub(super) fn error_response(request: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
+    let mut builder = ResponseBuilder::default();
     for topic in &request.topics {
         for partition in &topic.partitions {
-            answered.push(topic, partition.partition_index, code);
+            builder.push(topic, partition.partition_index, code);
         }
     }
     OffsetCommitResponse {
-        topics: answered.topics,
+        topics: builder.topics,
         ..Default::default()
     }
 }
 
-impl Refusable for OffsetCommitRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<OffsetCommitResponse> {
-        Some(refused(self, code))
+impl ErrorResponse for OffsetCommitRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<OffsetCommitResponse> {
+        Some(error_response(self, code))
     }
 }
 
@@ -207,12 +212,12 @@ mod tests {
         // Looked up one by one they would take minutes.
         let topics: Vec<_> = (0..100_000).chain(0..100_000).map(topic).collect();
 
-        let mut answered = Answered::default();
-        for (place, topic) in topics.iter().enumerate() {
-            answered.push(topic, i32::from(100_000 <= place), ErrorCode::NONE);
+        let mut builder = ResponseBuilder::default();
+        for (index, topic) in topics.iter().enumerate() {
+            builder.push(topic, i32::from(100_000 <= index), ErrorCode::NONE);
         }
 
-        assert_eq!(answered.topics.len(), 100_000);
-        assert!(answered.topics.iter().all(|topic| topic.partitions.len() == 2));
+        assert_eq!(builder.topics.len(), 100_000);
+        assert!(builder.topics.iter().all(|topic| topic.partitions.len() == 2));
     }
 }

@@ -14,83 +14,89 @@ use wire::messages::offset_delete::{
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: OffsetDeleteRequest) -> OffsetDeleteResponse {
-    match delete(&call, &request).await {
+pub async fn handle(ctx: RequestContext, request: OffsetDeleteRequest) -> OffsetDeleteResponse {
+    match delete(&ctx, &request).await {
         Ok(topics) => OffsetDeleteResponse {
             topics,
             ..Default::default()
         },
-        Err(code) => refused(code),
+        Err(code) => error_response(code),
     }
 }
 
-async fn delete(call: &Call, request: &OffsetDeleteRequest) -> Result<Vec<Topic>, ErrorCode> {
+async fn delete(ctx: &RequestContext, request: &OffsetDeleteRequest) -> Result<Vec<Topic>, ErrorCode> {
     let name = request.group_id.as_str();
-    if !group::may(call, Operation::Delete, name) {
+    if !group::authorize(ctx, Operation::Delete, name) {
         return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     if name.is_empty() {
-        return Err(errors::of_group(Refusal::InvalidGroupId));
+        return Err(errors::code_for_group(Refusal::InvalidGroupId));
     }
-    let (mut known, mut unknown): (Vec<_>, Vec<_>) =
-        request.topics.iter().map(|topic| checked(call, topic)).unzip();
-    known.retain(|topic| !topic.partitions.is_empty());
-    unknown.retain(|topic| !topic.partitions.is_empty());
-    let places = known.iter().flat_map(|topic| {
+    let (mut valid, mut invalid): (Vec<_>, Vec<_>) = request
+        .topics
+        .iter()
+        .map(|topic| split_partitions(ctx, topic))
+        .unzip();
+    valid.retain(|topic| !topic.partitions.is_empty());
+    invalid.retain(|topic| !topic.partitions.is_empty());
+    let indexes = valid.iter().flat_map(|topic| {
         let name = TopicName::from(topic.name.as_str());
         topic
             .partitions
             .iter()
-            .map(move |one| (name.clone(), one.partition_index))
+            .map(move |entry| (name.clone(), entry.partition_index))
     });
-    let asked = Request::DeleteOffsets(name.into(), places.collect());
-    let Reply::DeleteOffsets(results) = group::ask(call, name, asked).await? else {
-        return Err(group::mismatch());
+    let requested = Request::DeleteOffsets(name.into(), indexes.collect());
+    let Reply::DeleteOffsets(results) = group::call_coordinator(ctx, name, requested).await? else {
+        return Err(group::unexpected_reply());
     };
-    for (one, result) in known
+    for (entry, result) in valid
         .iter_mut()
         .flat_map(|topic| &mut topic.partitions)
-        .zip(results.map_err(errors::of_group)?)
+        .zip(results.map_err(errors::code_for_group)?)
     {
-        one.error_code = group::code(result);
+        entry.error_code = group::result_code(result);
     }
     // As in Kafka, a topic that is named twice is answered twice, unless something is refused here.
-    Ok(if unknown.is_empty() {
-        known
+    Ok(if invalid.is_empty() {
+        valid
     } else {
-        merged(unknown.into_iter().chain(known))
+        merge_topics(invalid.into_iter().chain(valid))
     })
 }
 
 /// The partitions of a topic that go to the coordinator, and those that are refused.
-fn checked(call: &Call, topic: &OffsetDeleteRequestTopic) -> (Topic, Topic) {
-    let is_open = call.may(Operation::Read, ResourceType::Topic, &topic.name);
-    let held = call.image.topic_by_name(&topic.name);
-    let all = topic.partitions.iter().map(|one| OffsetDeleteResponsePartition {
-        partition_index: one.partition_index,
-        error_code: match held.and_then(|held| partitions::numbered(held, one.partition_index)) {
-            _ if !is_open => ErrorCode::TOPIC_AUTHORIZATION_FAILED,
-            None => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
-            Some(_) => ErrorCode::NONE,
-        },
-    });
-    let (unknown, known) = all.partition(|one| one.error_code.is_error());
+fn split_partitions(ctx: &RequestContext, topic: &OffsetDeleteRequestTopic) -> (Topic, Topic) {
+    let is_authorized = ctx.authorize(Operation::Read, ResourceType::Topic, &topic.name);
+    let found = ctx.image.topic_by_name(&topic.name);
+    let all = topic
+        .partitions
+        .iter()
+        .map(|entry| OffsetDeleteResponsePartition {
+            partition_index: entry.partition_index,
+            error_code: match found.and_then(|found| partitions::by_index(found, entry.partition_index)) {
+                _ if !is_authorized => ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+                None => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+                Some(_) => ErrorCode::NONE,
+            },
+        });
+    let (invalid, valid) = all.partition(|entry| entry.error_code.is_error());
     let with = |partitions| Topic {
         name: topic.name.clone(),
         partitions,
     };
-    (with(known), with(unknown))
+    (with(valid), with(invalid))
 }
 
-fn merged(parts: impl Iterator<Item = Topic>) -> Vec<Topic> {
-    let (mut topics, mut places) = (Vec::<Topic>::new(), HashMap::new());
+fn merge_topics(parts: impl Iterator<Item = Topic>) -> Vec<Topic> {
+    let (mut topics, mut indexes) = (Vec::<Topic>::new(), HashMap::new());
     for part in parts {
-        let place = *places.entry(part.name.clone()).or_insert(topics.len());
-        match topics.get_mut(place) {
+        let index = *indexes.entry(part.name.clone()).or_insert(topics.len());
+        match topics.get_mut(index) {
             Some(topic) => topic.partitions.extend(part.partitions),
             None => topics.push(part),
         }
@@ -98,15 +104,15 @@ fn merged(parts: impl Iterator<Item = Topic>) -> Vec<Topic> {
     topics
 }
 
-fn refused(error_code: ErrorCode) -> OffsetDeleteResponse {
+fn error_response(error_code: ErrorCode) -> OffsetDeleteResponse {
     OffsetDeleteResponse {
         error_code,
         ..Default::default()
     }
 }
 
-impl Refusable for OffsetDeleteRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<OffsetDeleteResponse> {
-        Some(refused(code))
+impl ErrorResponse for OffsetDeleteRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<OffsetDeleteResponse> {
+        Some(error_response(code))
     }
 }

@@ -17,39 +17,39 @@ use wire::messages::offset_fetch::{
 };
 
 use super::group;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// First version with several groups.
-const SEVERAL_FROM: i16 = 8;
+const BATCHED_MIN_VERSION: i16 = 8;
 /// First version that names topics by id.
-const WITH_IDS: i16 = 10;
+const TOPIC_IDS_MIN_VERSION: i16 = 10;
 /// The one version without a code for the whole answer.
-const WITHOUT_CODE: i16 = 1;
+const NO_TOP_LEVEL_ERROR_VERSION: i16 = 1;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: OffsetFetchRequest) -> OffsetFetchResponse {
+pub async fn handle(ctx: RequestContext, request: OffsetFetchRequest) -> OffsetFetchResponse {
     let stability = if request.require_stable {
         OffsetStability::RequireStable
     } else {
         OffsetStability::Any
     };
-    if SEVERAL_FROM <= call.version.0 {
-        let mut answered = Vec::with_capacity(request.groups.len());
+    if BATCHED_MIN_VERSION <= ctx.version.0 {
+        let mut responses = Vec::with_capacity(request.groups.len());
         for group in &request.groups {
-            answered.push(one(&call, group, stability).await);
+            responses.push(handle_one(&ctx, group, stability).await);
         }
         return OffsetFetchResponse {
-            groups: answered,
+            groups: responses,
             ..Default::default()
         };
     }
-    let asked = as_group(&request);
-    let answered = one(&call, &asked, stability).await;
-    in_old_form(&call, &request, answered)
+    let requested = to_group_request(&request);
+    let responses = handle_one(&ctx, &requested, stability).await;
+    to_legacy_response(&ctx, &request, responses)
 }
 
 /// A request for one group in the form of one for several.
-fn as_group(request: &OffsetFetchRequest) -> OffsetFetchRequestGroup {
+fn to_group_request(request: &OffsetFetchRequest) -> OffsetFetchRequestGroup {
     let topics = request.topics.as_ref().map(|topics| {
         let topic =
             |topic: &wire::messages::offset_fetch::OffsetFetchRequestTopic| OffsetFetchRequestTopics {
@@ -66,48 +66,54 @@ fn as_group(request: &OffsetFetchRequest) -> OffsetFetchRequestGroup {
     }
 }
 
-async fn one(
-    call: &Call,
+async fn handle_one(
+    ctx: &RequestContext,
     group: &OffsetFetchRequestGroup,
     stability: OffsetStability,
 ) -> OffsetFetchResponseGroup {
-    if !group::may(call, Operation::Describe, &group.group_id) {
-        return refused(group, ErrorCode::GROUP_AUTHORIZATION_FAILED);
+    if !group::authorize(ctx, Operation::Describe, &group.group_id) {
+        return error_response(group, ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
-    let asked = group.topics.as_deref();
+    let requested = group.topics.as_deref();
     // A code for each topic that is refused here, and the rest of them.
-    let (mut refused_here, mut wanted) = (Vec::new(), Vec::new());
-    for topic in asked.unwrap_or_default() {
-        match known(call, topic) {
+    let (mut local_errors, mut desired) = (Vec::new(), Vec::new());
+    for topic in requested.unwrap_or_default() {
+        match resolve(ctx, topic) {
             Ok(topic) => {
-                wanted.push(topic);
-                refused_here.push(None);
+                desired.push(topic);
+                local_errors.push(None);
             }
-            Err(code) => refused_here.push(Some(code)),
+            Err(code) => local_errors.push(Some(code)),
         }
     }
     let fetch = OffsetFetch {
         group: group.group_id.as_str().into(),
-        topics: asked.map(|_| wanted),
+        topics: requested.map(|_| desired),
         stability,
     };
-    let topics = match group::ask(call, &group.group_id, Request::Fetch(fetch)).await {
+    let topics = match group::call_coordinator(ctx, &group.group_id, Request::Fetch(fetch)).await {
         Ok(Reply::Fetch(topics)) => topics,
-        Ok(_) => return refused(group, group::mismatch()),
-        Err(code) => return refused(group, code),
+        Ok(_) => return error_response(group, group::unexpected_reply()),
+        Err(code) => return error_response(group, code),
     };
     let mut found = topics.into_iter();
-    let topics = match asked {
+    let topics = match requested {
         None => found
-            .filter(|topic| call.might(Operation::Describe, ResourceType::Topic, topic.name.as_str()))
-            .filter_map(|topic| everything(call, topic))
+            .filter(|topic| {
+                ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, topic.name.as_str())
+            })
+            .filter_map(|topic| filter_live_topic(ctx, topic))
             .collect(),
-        Some(asked) => asked
+        Some(requested) => requested
             .iter()
-            .zip(refused_here)
-            .filter_map(|(asked, refused)| match refused {
-                Some(code) => Some(failed(asked, code)),
-                None => Some(shown(asked.name.clone(), asked.topic_id, found.next()?)),
+            .zip(local_errors)
+            .filter_map(|(requested, rejected)| match rejected {
+                Some(code) => Some(error_result(requested, code)),
+                None => Some(to_response(
+                    requested.name.clone(),
+                    requested.topic_id,
+                    found.next()?,
+                )),
             })
             .collect(),
     };
@@ -119,42 +125,45 @@ async fn one(
 }
 
 /// A topic as the coordinator knows it: by name. An id that nobody has is refused here, and so is what the client may not see.
-fn known(call: &Call, topic: &OffsetFetchRequestTopics) -> Result<OffsetFetchTopic, ErrorCode> {
-    let has_ids = WITH_IDS <= call.version.0;
-    let known = group::topic(call, &topic.name, topic.topic_id, has_ids);
-    let name = match known {
-        Some(known) => known.name.as_str(),
+fn resolve(ctx: &RequestContext, topic: &OffsetFetchRequestTopics) -> Result<OffsetFetchTopic, ErrorCode> {
+    let has_ids = TOPIC_IDS_MIN_VERSION <= ctx.version.0;
+    let found = group::resolve_topic(ctx, &topic.name, topic.topic_id, has_ids);
+    let name = match found {
+        Some(found) => found.name.as_str(),
         None if has_ids => return Err(ErrorCode::UNKNOWN_TOPIC_ID),
         None => topic.name.as_str(),
     };
-    if !call.may(Operation::Describe, ResourceType::Topic, name) {
+    if !ctx.authorize(Operation::Describe, ResourceType::Topic, name) {
         return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     }
     Ok(OffsetFetchTopic {
         name: name.into(),
-        id: known.map(|known| known.id),
+        id: found.map(|found| found.id),
         partitions: topic.partition_indexes.clone(),
     })
 }
 
 /// One topic of a fetch of everything; nothing if the topic it was committed for is gone.
-fn everything(call: &Call, mut topic: FetchedTopic) -> Option<OffsetFetchResponseTopics> {
-    let now = call.image.topic_by_name(topic.name.as_str());
+fn filter_live_topic(ctx: &RequestContext, mut topic: FetchedTopic) -> Option<OffsetFetchResponseTopics> {
+    let current = ctx.image.topic_by_name(topic.name.as_str());
     topic.partitions.retain(|(_, value)| {
         let committed_for = value.as_ref().and_then(|value| value.topic);
-        committed_for.is_none_or(|id| now.is_some_and(|now| now.id == id))
+        committed_for.is_none_or(|id| current.is_some_and(|current| current.id == id))
     });
     if topic.partitions.is_empty() {
         return None;
     }
-    let (name, id) = (topic.name.as_str().to_owned(), now.map(|now| now.id.0));
-    if WITH_IDS <= call.version.0 && id.is_none() {
+    let (name, id) = (
+        topic.name.as_str().to_owned(),
+        current.map(|current| current.id.0),
+    );
+    if TOPIC_IDS_MIN_VERSION <= ctx.version.0 && id.is_none() {
         return None;
     }
-    Some(shown(name, id.unwrap_or(Uuid::ZERO), topic))
+    Some(to_response(name, id.unwrap_or(Uuid::ZERO), topic))
 }
 
-fn shown(name: String, topic_id: Uuid, topic: FetchedTopic) -> OffsetFetchResponseTopics {
+fn to_response(name: String, topic_id: Uuid, topic: FetchedTopic) -> OffsetFetchResponseTopics {
     let partition = |(index, value): (i32, Option<OffsetValue>)| {
         let (offset, epoch, metadata) = value.map_or((-1, None, String::new()), |value| {
             (value.offset, value.leader_epoch, value.metadata)
@@ -177,7 +186,7 @@ fn shown(name: String, topic_id: Uuid, topic: FetchedTopic) -> OffsetFetchRespon
     }
 }
 
-fn failed(asked: &OffsetFetchRequestTopics, error_code: ErrorCode) -> OffsetFetchResponseTopics {
+fn error_result(requested: &OffsetFetchRequestTopics, error_code: ErrorCode) -> OffsetFetchResponseTopics {
     let partition = |index: &i32| OffsetFetchResponsePartitions {
         partition_index: *index,
         committed_offset: -1,
@@ -186,13 +195,13 @@ fn failed(asked: &OffsetFetchRequestTopics, error_code: ErrorCode) -> OffsetFetc
         ..Default::default()
     };
     OffsetFetchResponseTopics {
-        name: asked.name.clone(),
-        topic_id: asked.topic_id,
-        partitions: asked.partition_indexes.iter().map(partition).collect(),
+        name: requested.name.clone(),
+        topic_id: requested.topic_id,
+        partitions: requested.partition_indexes.iter().map(partition).collect(),
     }
 }
 
-fn refused(group: &OffsetFetchRequestGroup, error_code: ErrorCode) -> OffsetFetchResponseGroup {
+fn error_response(group: &OffsetFetchRequestGroup, error_code: ErrorCode) -> OffsetFetchResponseGroup {
     OffsetFetchResponseGroup {
         group_id: group.group_id.clone(),
         error_code,
@@ -201,14 +210,14 @@ fn refused(group: &OffsetFetchRequestGroup, error_code: ErrorCode) -> OffsetFetc
 }
 
 /// Up to version 7 a group's code is that of the answer; in version 1 it stands at each partition.
-fn in_old_form(
-    call: &Call,
+fn to_legacy_response(
+    ctx: &RequestContext,
     request: &OffsetFetchRequest,
-    answered: OffsetFetchResponseGroup,
+    responses: OffsetFetchResponseGroup,
 ) -> OffsetFetchResponse {
-    if answered.error_code.is_error() && call.version.0 <= WITHOUT_CODE {
+    if responses.error_code.is_error() && ctx.version.0 <= NO_TOP_LEVEL_ERROR_VERSION {
         return OffsetFetchResponse {
-            topics: at_each_partition(request, answered.error_code),
+            topics: partition_errors(request, responses.error_code),
             ..Default::default()
         };
     }
@@ -224,15 +233,15 @@ fn in_old_form(
         partitions: topic.partitions.into_iter().map(partition).collect(),
     };
     OffsetFetchResponse {
-        topics: answered.topics.into_iter().map(topic).collect(),
-        error_code: answered.error_code,
+        topics: responses.topics.into_iter().map(topic).collect(),
+        error_code: responses.error_code,
         ..Default::default()
     }
 }
 
-fn at_each_partition(request: &OffsetFetchRequest, error_code: ErrorCode) -> Vec<OffsetFetchResponseTopic> {
+fn partition_errors(request: &OffsetFetchRequest, error_code: ErrorCode) -> Vec<OffsetFetchResponseTopic> {
     let mut topics: BTreeMap<usize, OffsetFetchResponseTopic> = BTreeMap::new();
-    for (place, topic) in request.topics.iter().flatten().enumerate() {
+    for (position, topic) in request.topics.iter().flatten().enumerate() {
         let partition = |index: &i32| OffsetFetchResponsePartition {
             partition_index: *index,
             committed_offset: -1,
@@ -241,7 +250,7 @@ fn at_each_partition(request: &OffsetFetchRequest, error_code: ErrorCode) -> Vec
             ..Default::default()
         };
         topics.insert(
-            place,
+            position,
             OffsetFetchResponseTopic {
                 name: topic.name.clone(),
                 partitions: topic.partition_indexes.iter().map(partition).collect(),
@@ -251,15 +260,19 @@ fn at_each_partition(request: &OffsetFetchRequest, error_code: ErrorCode) -> Vec
     topics.into_values().collect()
 }
 
-impl Refusable for OffsetFetchRequest {
-    fn refused(&self, call: &Call, code: ErrorCode) -> Option<OffsetFetchResponse> {
-        if SEVERAL_FROM <= call.version.0 {
+impl ErrorResponse for OffsetFetchRequest {
+    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<OffsetFetchResponse> {
+        if BATCHED_MIN_VERSION <= ctx.version.0 {
             return Some(OffsetFetchResponse {
-                groups: self.groups.iter().map(|group| refused(group, code)).collect(),
+                groups: self
+                    .groups
+                    .iter()
+                    .map(|group| error_response(group, code))
+                    .collect(),
                 ..Default::default()
             });
         }
-        let answered = refused(&as_group(self), code);
-        Some(in_old_form(call, self, answered))
+        let responses = error_response(&to_group_request(self), code);
+        Some(to_legacy_response(ctx, self, responses))
     }
 }

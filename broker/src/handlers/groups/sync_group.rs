@@ -9,35 +9,35 @@ use wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// First version that must name the protocol.
-const NAMES_PROTOCOL_FROM: i16 = 5;
+const PROTOCOL_NAME_MIN_VERSION: i16 = 5;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: SyncGroupRequest) -> SyncGroupResponse {
-    let names_protocol = NAMES_PROTOCOL_FROM <= call.version.0;
+pub async fn handle(ctx: RequestContext, request: SyncGroupRequest) -> SyncGroupResponse {
+    let names_protocol = PROTOCOL_NAME_MIN_VERSION <= ctx.version.0;
     if names_protocol && (request.protocol_type.is_none() || request.protocol_name.is_none()) {
-        return refused(errors::of_group(Refusal::InconsistentProtocol));
+        return error_response(errors::code_for_group(Refusal::InconsistentProtocol));
     }
-    if !group::may(&call, Operation::Read, &request.group_id) {
-        return refused(ErrorCode::GROUP_AUTHORIZATION_FAILED);
+    if !group::authorize(&ctx, Operation::Read, &request.group_id) {
+        return error_response(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     let group = request.group_id.clone();
-    match group::ask(&call, &group, Request::Sync(sync(request))).await {
+    match group::call_coordinator(&ctx, &group, Request::Sync(to_sync(request))).await {
         Ok(Reply::Sync(Ok(synced))) => SyncGroupResponse {
             protocol_type: Some(synced.protocol_type),
             protocol_name: Some(synced.protocol),
             assignment: synced.assignment,
             ..Default::default()
         },
-        Ok(Reply::Sync(Err(why))) => refused(errors::of_group(why)),
-        Ok(_) => refused(group::mismatch()),
-        Err(code) => refused(code),
+        Ok(Reply::Sync(Err(reason))) => error_response(errors::code_for_group(reason)),
+        Ok(_) => error_response(group::unexpected_reply()),
+        Err(code) => error_response(code),
     }
 }
 
-fn sync(request: SyncGroupRequest) -> SyncGroup {
+fn to_sync(request: SyncGroupRequest) -> SyncGroup {
     SyncGroup {
         group: request.group_id.into(),
         member: request.member_id.into(),
@@ -48,20 +48,20 @@ fn sync(request: SyncGroupRequest) -> SyncGroup {
         assignments: request
             .assignments
             .into_iter()
-            .map(|part| (part.member_id.into(), group::kept(&part.assignment)))
+            .map(|part| (part.member_id.into(), group::copy_bytes(&part.assignment)))
             .collect(),
     }
 }
 
-fn refused(error_code: ErrorCode) -> SyncGroupResponse {
+fn error_response(error_code: ErrorCode) -> SyncGroupResponse {
     SyncGroupResponse {
         error_code,
         ..Default::default()
     }
 }
 
-impl Refusable for SyncGroupRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<SyncGroupResponse> {
-        Some(refused(code))
+impl ErrorResponse for SyncGroupRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<SyncGroupResponse> {
+        Some(error_response(code))
     }
 }

@@ -19,55 +19,64 @@ use wire::messages::txn_offset_commit::{
 
 use super::offset_commit;
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
-use crate::transactions::verify::{self, Writer};
+use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::transactions::verify::{self, TxnWriter};
 
 /// First version whose clients ask again after COORDINATOR_LOAD_IN_PROGRESS.
-const KNOWS_LOADING: i16 = 2;
+const LOAD_IN_PROGRESS_MIN_VERSION: i16 = 2;
 /// First version that knows TRANSACTION_ABORTABLE.
-const KNOWS_ABORTABLE: i16 = 4;
+const TXN_ABORTABLE_MIN_VERSION: i16 = 4;
 /// First version for which the partition is added here (T-32).
-const ADDS: i16 = 5;
+const TXN_V2_MIN_VERSION: i16 = 5;
 /// First version that names topics by id, and says that a group is not there.
-const WITH_IDS: i16 = 6;
+const TOPIC_IDS_MIN_VERSION: i16 = 6;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: TxnOffsetCommitRequest) -> TxnOffsetCommitResponse {
-    let plain = as_plain(&request);
-    if !call.may(
+pub async fn handle(ctx: RequestContext, request: TxnOffsetCommitRequest) -> TxnOffsetCommitResponse {
+    let base = to_offset_commit(&request);
+    if !ctx.authorize(
         Operation::Write,
         ResourceType::TransactionalId,
         &request.transactional_id,
     ) {
-        return shown(
-            &call,
-            offset_commit::refused(&plain, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
+        return to_response(
+            &ctx,
+            offset_commit::error_response(&base, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
         );
     }
-    let has_ids = WITH_IDS <= call.version.0;
-    let stranger = if has_ids {
+    let has_ids = TOPIC_IDS_MIN_VERSION <= ctx.version.0;
+    let unknown_group_error = if has_ids {
         Refusal::GroupNotFound
     } else {
         Refusal::IllegalGeneration
     };
-    let stage =
-        |offsets: Vec<CommittedOffset>| stage(&call, &request, offset_commit::of(&plain, stranger, offsets));
-    shown(
-        &call,
-        offset_commit::answer_with(&call, &plain, has_ids, stage).await,
+    let stage = |offsets: Vec<CommittedOffset>| {
+        commit_pending(
+            &ctx,
+            &request,
+            offset_commit::to_commit(&base, unknown_group_error, offsets),
+        )
+    };
+    to_response(
+        &ctx,
+        offset_commit::handle_with(&ctx, &base, has_ids, stage).await,
     )
 }
 
 /// One code for each offset.
-async fn stage(call: &Call, request: &TxnOffsetCommitRequest, commit: OffsetCommit) -> Vec<ErrorCode> {
+async fn commit_pending(
+    ctx: &RequestContext,
+    request: &TxnOffsetCommitRequest,
+    commit: OffsetCommit,
+) -> Vec<ErrorCode> {
     let count = commit.offsets.len();
-    match staging(call, request).await {
-        Ok(staging) => {
-            offset_commit::ask(
-                call,
+    match verify_transaction(ctx, request).await {
+        Ok(txn_commit) => {
+            offset_commit::commit_offsets(
+                ctx,
                 &request.group_id,
                 count,
-                Request::TxnCommit(staging, commit),
+                Request::TxnCommit(txn_commit, commit),
             )
             .await
         }
@@ -75,34 +84,42 @@ async fn stage(call: &Call, request: &TxnOffsetCommitRequest, commit: OffsetComm
     }
 }
 
-async fn staging(call: &Call, request: &TxnOffsetCommitRequest) -> Result<TxnCommit, ErrorCode> {
-    let place = coordinator::local_coordinator_partition(
-        &call.image,
-        call.node.id,
+async fn verify_transaction(
+    ctx: &RequestContext,
+    request: &TxnOffsetCommitRequest,
+) -> Result<TxnCommit, ErrorCode> {
+    let partition = coordinator::local_coordinator_partition(
+        &ctx.image,
+        ctx.node.id,
         CoordinatorType::Groups,
         &request.group_id,
     );
-    let hosted = place
-        .and_then(|place| call.node.partitions.get(place))
+    let handle = partition
+        .and_then(|partition| ctx.node.partitions.get(partition))
         .ok_or(ErrorCode::NOT_COORDINATOR)?;
-    let writer = Writer {
+    let writer = TxnWriter {
         id: &request.transactional_id,
         producer: ProducerIdAndEpoch {
             id: ProducerId(request.producer_id),
             epoch: request.producer_epoch,
         },
-        version: if ADDS <= call.version.0 {
+        version: if TXN_V2_MIN_VERSION <= ctx.version.0 {
             TransactionVersion::Two
         } else {
             TransactionVersion::Zero
         },
     };
-    let guard = verify::guards(&call.node, &call.image, writer, &[(hosted, 0)])
+    let guard = verify::verify_partitions(&ctx.node, &ctx.image, writer, &[(handle, 0)])
         .await
         .swap_remove(0);
-    let later = ErrorCode::COORDINATOR_LOAD_IN_PROGRESS;
+    let retriable = ErrorCode::COORDINATOR_LOAD_IN_PROGRESS;
     let guard = guard.map_err(|code| {
-        errors::of_verification(code, writer.version, KNOWS_ABORTABLE <= call.version.0, later)
+        errors::code_for_verification(
+            code,
+            writer.version,
+            TXN_ABORTABLE_MIN_VERSION <= ctx.version.0,
+            retriable,
+        )
     })?;
     Ok(TxnCommit {
         producer: writer.producer,
@@ -110,7 +127,7 @@ async fn staging(call: &Call, request: &TxnOffsetCommitRequest) -> Result<TxnCom
     })
 }
 
-fn as_plain(request: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
+fn to_offset_commit(request: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
     let partition = |partition: &TxnOffsetCommitRequestPartition| OffsetCommitRequestPartition {
         partition_index: partition.partition_index,
         committed_offset: partition.committed_offset,
@@ -132,11 +149,11 @@ fn as_plain(request: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
     }
 }
 
-fn shown(call: &Call, plain: OffsetCommitResponse) -> TxnOffsetCommitResponse {
+fn to_response(ctx: &RequestContext, base: OffsetCommitResponse) -> TxnOffsetCommitResponse {
     let partition = |partition: OffsetCommitResponsePartition| TxnOffsetCommitResponsePartition {
         partition_index: partition.partition_index,
         error_code: match partition.error_code {
-            ErrorCode::COORDINATOR_LOAD_IN_PROGRESS if call.version.0 < KNOWS_LOADING => {
+            ErrorCode::COORDINATOR_LOAD_IN_PROGRESS if ctx.version.0 < LOAD_IN_PROGRESS_MIN_VERSION => {
                 ErrorCode::COORDINATOR_NOT_AVAILABLE
             }
             code => code,
@@ -148,13 +165,16 @@ fn shown(call: &Call, plain: OffsetCommitResponse) -> TxnOffsetCommitResponse {
         partitions: topic.partitions.into_iter().map(partition).collect(),
     };
     TxnOffsetCommitResponse {
-        topics: plain.topics.into_iter().map(topic).collect(),
+        topics: base.topics.into_iter().map(topic).collect(),
         ..Default::default()
     }
 }
 
-impl Refusable for TxnOffsetCommitRequest {
-    fn refused(&self, call: &Call, code: ErrorCode) -> Option<TxnOffsetCommitResponse> {
-        Some(shown(call, offset_commit::refused(&as_plain(self), code)))
+impl ErrorResponse for TxnOffsetCommitRequest {
+    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<TxnOffsetCommitResponse> {
+        Some(to_response(
+            ctx,
+            offset_commit::error_response(&to_offset_commit(self), code),
+        ))
     }
 }

@@ -6,4 +6,4 @@ mod out_of_turn;
 pub mod sasl_authenticate;
 pub mod sasl_handshake;
 
-pub use out_of_turn::out_of_turn;
+pub use out_of_turn::reject_unauthenticated;

@@ -8,61 +8,61 @@ use wire::messages::{
 };
 use wire::{ApiKey, ErrorCode, Message, Reader, RequestHeader};
 
-use crate::handlers::answer::{Answer, plain};
+use crate::handlers::answer::{HandlerResult, respond};
 
 const CODE: ErrorCode = ErrorCode::ILLEGAL_SASL_STATE;
 
 /// Refuses a request in its own shape, if it is one of those that clients begin with; everything else has no answer.
-pub fn out_of_turn(header: &RequestHeader, body: Reader) -> Answer {
+pub fn reject_unauthenticated(header: &RequestHeader, body: Reader) -> HandlerResult {
     let version = header.api_version;
     if !header.api_key.versions().contains(&version) {
-        return Answer::Close;
+        return HandlerResult::Close;
     }
     match header.api_key {
         ApiKey::ApiVersions => {
-            let refused = ApiVersionsResponse {
+            let rejected = ApiVersionsResponse {
                 error_code: CODE,
                 ..Default::default()
             };
-            plain(header, version, &refused)
+            respond(header, version, &rejected)
         }
-        ApiKey::Metadata => metadata(header, body),
+        ApiKey::Metadata => reject_metadata(header, body),
         ApiKey::SaslHandshake => {
-            let refused = SaslHandshakeResponse {
+            let rejected = SaslHandshakeResponse {
                 error_code: CODE,
                 ..Default::default()
             };
-            plain(header, version, &refused)
+            respond(header, version, &rejected)
         }
         ApiKey::SaslAuthenticate => {
-            let refused = SaslAuthenticateResponse {
+            let rejected = SaslAuthenticateResponse {
                 error_code: CODE,
                 error_message: Some("a login begins with a SaslHandshake".to_owned()),
                 ..Default::default()
             };
-            plain(header, version, &refused)
+            respond(header, version, &rejected)
         }
-        _ => Answer::Close,
+        _ => HandlerResult::Close,
     }
 }
 
 /// Says it of every topic that is named.
-fn metadata(header: &RequestHeader, mut body: Reader) -> Answer {
+fn reject_metadata(header: &RequestHeader, mut body: Reader) -> HandlerResult {
     let Ok(request) = MetadataRequest::decode(header.api_version, &mut body) else {
-        return Answer::Close;
+        return HandlerResult::Close;
     };
     let topics = request.topics.into_iter().flatten();
-    let refused = topics.map(|topic| MetadataResponseTopic {
+    let rejected = topics.map(|topic| MetadataResponseTopic {
         error_code: CODE,
         name: Some(topic.name.unwrap_or_default()),
         topic_id: topic.topic_id,
         ..Default::default()
     });
-    let refused = MetadataResponse {
-        topics: refused.collect(),
+    let rejected = MetadataResponse {
+        topics: rejected.collect(),
         cluster_id: None,
         error_code: CODE,
         ..Default::default()
     };
-    plain(header, header.api_version, &refused)
+    respond(header, header.api_version, &rejected)
 }

@@ -5,24 +5,24 @@
 use wire::ErrorCode;
 use wire::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Refuses it; the connection goes on.
-pub fn answer(_: &Call, _: &SaslAuthenticateRequest) -> SaslAuthenticateResponse {
-    refusal(ErrorCode::ILLEGAL_SASL_STATE)
+pub fn handle(_: &RequestContext, _: &SaslAuthenticateRequest) -> SaslAuthenticateResponse {
+    error_response(ErrorCode::ILLEGAL_SASL_STATE)
 }
 
-fn refusal(error_code: ErrorCode) -> SaslAuthenticateResponse {
-    let why = "no login has begun on this connection; it begins with a SaslHandshake";
+fn error_response(error_code: ErrorCode) -> SaslAuthenticateResponse {
+    let reason = "no login has begun on this connection; it begins with a SaslHandshake";
     SaslAuthenticateResponse {
         error_code,
-        error_message: Some(why.to_owned()),
+        error_message: Some(reason.to_owned()),
         ..Default::default()
     }
 }
 
-impl Refusable for SaslAuthenticateRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<SaslAuthenticateResponse> {
-        Some(refusal(code))
+impl ErrorResponse for SaslAuthenticateRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<SaslAuthenticateResponse> {
+        Some(error_response(code))
     }
 }

@@ -5,22 +5,22 @@
 use wire::ErrorCode;
 use wire::messages::{SaslHandshakeRequest, SaslHandshakeResponse};
 
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Refuses it; the connection goes on.
-pub fn answer(_: &Call, _: &SaslHandshakeRequest) -> SaslHandshakeResponse {
-    refusal(ErrorCode::ILLEGAL_SASL_STATE)
+pub fn handle(_: &RequestContext, _: &SaslHandshakeRequest) -> SaslHandshakeResponse {
+    error_response(ErrorCode::ILLEGAL_SASL_STATE)
 }
 
-fn refusal(error_code: ErrorCode) -> SaslHandshakeResponse {
+fn error_response(error_code: ErrorCode) -> SaslHandshakeResponse {
     SaslHandshakeResponse {
         error_code,
         ..Default::default()
     }
 }
 
-impl Refusable for SaslHandshakeRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<SaslHandshakeResponse> {
-        Some(refusal(code))
+impl ErrorResponse for SaslHandshakeRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<SaslHandshakeResponse> {
+        Some(error_response(code))
     }
 }

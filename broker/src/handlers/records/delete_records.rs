@@ -14,119 +14,119 @@ use wire::messages::delete_records::{
 };
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
 use crate::handlers::topic_names;
-use crate::storage::event::{Deletion, Event};
+use crate::storage::event::{DelayedDeleteRecords, Event};
 
 /// What the answer says where the low watermark is not known, or nothing was deleted.
 const UNKNOWN: i64 = -1;
 
 /// Offsets by topic and partition. One that stands there twice has its last offset, and one answer.
-type Asked = BTreeMap<String, BTreeMap<i32, i64>>;
+type RequestedOffsets = BTreeMap<String, BTreeMap<i32, i64>>;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: DeleteRecordsRequest) -> DeleteRecordsResponse {
-    let time = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let deadline = call.node.now().after(time);
-    let mut begun = Vec::new();
-    for (topic, partitions) in asked(&request) {
-        let may = call.may(Operation::Delete, ResourceType::Topic, &topic);
+pub async fn handle(ctx: RequestContext, request: DeleteRecordsRequest) -> DeleteRecordsResponse {
+    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let deadline = ctx.node.now().after(timeout);
+    let mut started = Vec::new();
+    for (topic, partitions) in requested_offsets(&request) {
+        let is_authorized = ctx.authorize(Operation::Delete, ResourceType::Topic, &topic);
         for (partition, before) in partitions {
-            let work = match may {
-                true => begin(&call, &topic, partition, before).await,
+            let work = match is_authorized {
+                true => start_deletion(&ctx, &topic, partition, before).await,
                 false => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
             };
-            begun.push((topic.clone(), partition, work));
+            started.push((topic.clone(), partition, work));
         }
     }
-    let mut answered: Vec<DeleteRecordsTopicResult> = Vec::new();
-    for (topic, partition, work) in begun {
+    let mut responses: Vec<DeleteRecordsTopicResult> = Vec::new();
+    for (topic, partition, work) in started {
         let result = match work {
-            Ok((id, deletion)) => finish(&call, id, deletion, deadline, partition).await,
-            Err(code) => failed(partition, code),
+            Ok((id, deletion)) => await_deletion(&ctx, id, deletion, deadline, partition).await,
+            Err(code) => error_result(partition, code),
         };
-        match answered.last_mut().filter(|last| last.name == topic) {
+        match responses.last_mut().filter(|last| last.name == topic) {
             Some(last) => last.partitions.push(result),
-            None => answered.push(DeleteRecordsTopicResult {
+            None => responses.push(DeleteRecordsTopicResult {
                 name: topic,
                 partitions: vec![result],
             }),
         }
     }
     DeleteRecordsResponse {
-        topics: answered,
+        topics: responses,
         ..Default::default()
     }
 }
 
-fn asked(request: &DeleteRecordsRequest) -> Asked {
-    let mut asked = Asked::new();
+fn requested_offsets(request: &DeleteRecordsRequest) -> RequestedOffsets {
+    let mut requested = RequestedOffsets::new();
     for topic in &request.topics {
         for partition in &topic.partitions {
-            let offsets = asked.entry(topic.name.clone()).or_default();
+            let offsets = requested.entry(topic.name.clone()).or_default();
             offsets.insert(partition.partition_index, partition.offset);
         }
     }
-    asked
+    requested
 }
 
-async fn begin(
-    call: &Call,
+async fn start_deletion(
+    ctx: &RequestContext,
     topic: &str,
     partition: i32,
     before: i64,
-) -> Result<(PartitionId, Deletion), ErrorCode> {
-    let known = call
+) -> Result<(PartitionId, DelayedDeleteRecords), ErrorCode> {
+    let found = ctx
         .image
         .topic_by_name(topic)
         .ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
-    let state = partitions::numbered(known, partition).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
+    let state = partitions::by_index(found, partition).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     if topic_names::is_internal(topic) {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
     }
     let id = PartitionId {
-        topic: known.id,
+        topic: found.id,
         index: PartitionIndex(partition),
     };
-    let hosted = call
+    let handle = ctx
         .node
         .partitions
-        .find(id, state, call.node.id)
-        .map_err(errors::of_absence)?;
-    let (reply, decided) = oneshot::channel();
-    hosted.lane.send(Event::DeleteRecords {
+        .find(id, state, ctx.node.id)
+        .map_err(errors::code_for_unavailable)?;
+    let (reply, result) = oneshot::channel();
+    handle.lane.send(Event::DeleteRecords {
         partition: id,
         before,
         reply,
     });
-    let decided = decided.await.map_err(|_| ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
-    let deletion = decided.map_err(|failure| errors::of_deletion(&failure))?;
+    let result = result.await.map_err(|_| ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
+    let deletion = result.map_err(|failure| errors::code_for_deletion(&failure))?;
     Ok((id, deletion))
 }
 
-async fn finish(
-    call: &Call,
+async fn await_deletion(
+    ctx: &RequestContext,
     id: PartitionId,
-    deletion: Deletion,
+    deletion: DelayedDeleteRecords,
     deadline: Moment,
     partition: i32,
 ) -> DeleteRecordsPartitionResult {
-    let Deletion { waiter, outcome } = deletion;
-    let left = deadline.since(call.node.now());
-    let error_code = match tokio::time::timeout(left, outcome).await {
-        Ok(Ok(outcome)) => errors::of_wait(outcome),
+    let DelayedDeleteRecords { waiter, outcome } = deletion;
+    let remaining = deadline.since(ctx.node.now());
+    let error_code = match tokio::time::timeout(remaining, outcome).await {
+        Ok(Ok(outcome)) => errors::code_for_wait(outcome),
         Ok(Err(_)) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         Err(_) => {
-            if let Some(hosted) = call.node.partitions.get(id) {
-                hosted.lane.send(Event::Forget(id, waiter));
+            if let Some(handle) = ctx.node.partitions.get(id) {
+                handle.lane.send(Event::CancelWait(id, waiter));
             }
-            errors::OUT_OF_TIME
+            errors::TIMED_OUT
         }
     };
-    let is_known = [ErrorCode::NONE, errors::OUT_OF_TIME].contains(&error_code);
+    let is_known = [ErrorCode::NONE, errors::TIMED_OUT].contains(&error_code);
     let low_watermark = match is_known {
-        true => low_watermark(call, id).await,
+        true => low_watermark(ctx, id).await,
         false => UNKNOWN,
     };
     DeleteRecordsPartitionResult {
@@ -136,16 +136,16 @@ async fn finish(
     }
 }
 
-async fn low_watermark(call: &Call, id: PartitionId) -> i64 {
-    let Some(hosted) = call.node.partitions.get(id) else {
+async fn low_watermark(ctx: &RequestContext, id: PartitionId) -> i64 {
+    let Some(handle) = ctx.node.partitions.get(id) else {
         return UNKNOWN;
     };
-    let (reply, told) = oneshot::channel();
-    hosted.lane.send(Event::LowWatermark(id, reply));
-    told.await.ok().flatten().map_or(UNKNOWN, |start| start.0.0)
+    let (reply, receiver) = oneshot::channel();
+    handle.lane.send(Event::LowWatermark(id, reply));
+    receiver.await.ok().flatten().map_or(UNKNOWN, |start| start.0.0)
 }
 
-fn failed(partition: i32, code: ErrorCode) -> DeleteRecordsPartitionResult {
+fn error_result(partition: i32, code: ErrorCode) -> DeleteRecordsPartitionResult {
     DeleteRecordsPartitionResult {
         partition_index: partition,
         low_watermark: UNKNOWN,
@@ -153,15 +153,15 @@ fn failed(partition: i32, code: ErrorCode) -> DeleteRecordsPartitionResult {
     }
 }
 
-impl Refusable for DeleteRecordsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DeleteRecordsResponse> {
-        let topics = asked(self)
+impl ErrorResponse for DeleteRecordsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DeleteRecordsResponse> {
+        let topics = requested_offsets(self)
             .into_iter()
             .map(|(name, partitions)| DeleteRecordsTopicResult {
                 name,
                 partitions: partitions
                     .into_keys()
-                    .map(|partition| failed(partition, code))
+                    .map(|partition| error_result(partition, code))
                     .collect(),
             });
         Some(DeleteRecordsResponse {
@@ -194,6 +194,6 @@ mod tests {
             ],
             timeout_ms: 0,
         };
-        assert_eq!(asked(&request)["t"], BTreeMap::from([(0, 3)]));
+        assert_eq!(requested_offsets(&request)["t"], BTreeMap::from([(0, 3)]));
     }
 }

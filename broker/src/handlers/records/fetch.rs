@@ -22,125 +22,134 @@ use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTo
 use wire::{ErrorCode, RequestHeader};
 
 use super::fetch_answer;
-use super::fetch_nearby::Nearby;
-use super::fetch_read::{self, Failure, Read, Reading, Resolved};
-use super::fetch_throttle::Throttled;
+use super::fetch_nearby::RackRole;
+use super::fetch_read::{self, FetchParams, PartitionFetchError, PartitionRead, Resolved};
+use super::fetch_throttle::FollowerThrottle;
 use crate::errors;
-use crate::handlers::answer::{Answer, Begun, at_work, in_millis, metered};
-use crate::handlers::call::{Call, Refusable};
-use crate::metrics::{AskedBy, WaitCount};
-use crate::storage::hosted::Hosted;
-use crate::storage::waiting_fetches::Looked;
+use crate::handlers::answer::{HandlerResult, HandlerState, in_flight, respond_throttled, throttle_time_ms};
+use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::metrics::{GaugeGuard, Requester};
+use crate::storage::hosted::PartitionHandle;
+use crate::storage::waiting_fetches::WakeCounts;
 
 /// First version that names topics by id.
-pub(super) const WITH_IDS: i16 = 13;
+pub(super) const TOPIC_IDS_MIN_VERSION: i16 = 13;
 /// First version whose consumers may read at a follower (F-4).
-const WITH_CLIENT_METADATA: i16 = 11;
+const CLIENT_METADATA_MIN_VERSION: i16 = 11;
 /// First version that has the follower in a struct of its own.
-const WITH_REPLICA_STATE: i16 = 15;
+const REPLICA_STATE_MIN_VERSION: i16 = 15;
 
 /// Starts a request.
-pub fn begin(call: Call, header: RequestHeader, request: FetchRequest) -> Begun {
-    let v = call.version.0;
-    let reader = reader(v, &request);
+pub fn start(ctx: RequestContext, header: RequestHeader, request: FetchRequest) -> HandlerState {
+    let version = ctx.version.0;
+    let reader = parse_reader(version, &request);
     let kind = match reader {
         FetchClient::Consumer { .. } => ReaderKind::Consumer,
         FetchClient::Follower { .. } => ReaderKind::Follower,
     };
     if let FetchClient::Follower { id, .. } = reader
-        && !call.is_broker(id)
+        && !ctx.authorize_as_broker(id)
     {
-        let refused = request.refused(&call, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
-        return Begun::Ended(refused.map_or(Answer::Close, |response| {
-            metered(&header, call.version, &call.meter, response)
+        let rejected = request.error_response(&ctx, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+        return HandlerState::Completed(rejected.map_or(HandlerResult::Close, |response| {
+            respond_throttled(&header, ctx.version, &ctx.meter, response)
         }));
     }
     let throttle = match kind {
-        ReaderKind::Consumer => call.meter.refuses_fetch(),
+        ReaderKind::Consumer => ctx.meter.fetch_throttle(),
         ReaderKind::Follower => None,
     };
-    let asked = SessionFetchRequest {
+    let requested = SessionFetchRequest {
         session_request: match SessionRequest::from_id_and_epoch(request.session_id, request.session_epoch) {
             // No client takes an answer without partitions for the beginning of a session.
             SessionRequest::Create { close: drop } if throttle.is_some() => {
                 SessionRequest::Sessionless { close: drop }
             }
-            ask => ask,
+            session_request => session_request,
         },
-        naming: if v < WITH_IDS {
+        naming: if version < TOPIC_IDS_MIN_VERSION {
             TopicNaming::ByName
         } else {
             TopicNaming::ById
         },
         reader: kind,
-        partitions: wanted(v, &request.topics),
-        forgotten: forgotten(v, &request),
+        partitions: requested_partitions(version, &request.topics),
+        forgotten: forgotten_partitions(version, &request),
     };
     // Only a session that begins needs a number, and the machine is asked for it by a system call.
-    let fresh = match asked.session_request {
-        SessionRequest::Create { .. } => call.node.entropy.below(1 << 31) as i32,
+    let new_session_id = match requested.session_request {
+        SessionRequest::Create { .. } => ctx.node.entropy.below(1 << 31) as i32,
         SessionRequest::Sessionless { .. } | SessionRequest::Incremental { .. } => 0,
     };
-    let context = match call.node.fetch_sessions.context(asked, fresh, call.node.now()) {
-        Ok(context) => context,
+    let fetch_ctx = match ctx
+        .node
+        .fetch_sessions
+        .context(requested, new_session_id, ctx.node.now())
+    {
+        Ok(fetch_ctx) => fetch_ctx,
         Err(refusal) => {
             let response = FetchResponse {
-                error_code: errors::of_session(&refusal),
+                error_code: errors::code_for_session(&refusal),
                 ..Default::default()
             };
-            return Begun::Ended(metered(&header, call.version, &call.meter, response));
+            return HandlerState::Completed(respond_throttled(&header, ctx.version, &ctx.meter, response));
         }
     };
     if let Some(throttle) = throttle {
-        return Begun::Ended(nothing_yet(&call, &header, &context, throttle));
+        return HandlerState::Completed(throttled_response(&ctx, &header, &fetch_ctx, throttle));
     }
-    let reading = reading(&call, &request, reader, kind, &context);
+    let params = fetch_params(&ctx, &request, reader, kind, &fetch_ctx);
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-    at_work(answer(call, header, context, reading, max_wait))
+    in_flight(complete_fetch(ctx, header, fetch_ctx, params, max_wait))
 }
 
-fn reading(
-    call: &Call,
+fn fetch_params(
+    ctx: &RequestContext,
     request: &FetchRequest,
     reader: FetchClient,
     kind: ReaderKind,
-    context: &FetchContext,
-) -> Reading {
+    fetch_ctx: &FetchContext,
+) -> FetchParams {
     let bytes = |bytes: i32| u64::try_from(bytes).unwrap_or(0);
-    Reading {
+    FetchParams {
         reader,
-        nearby: Nearby::of(call, reader, &request.rack_id),
-        session: context.session(),
+        rack_role: RackRole::for_request(ctx, reader, &request.rack_id),
+        session: fetch_ctx.session(),
         sizes: FetchLimits {
             request_max: Some(bytes(request.max_bytes)),
-            broker_max: u64::from(call.node.settings.limits.fetch_bytes_max),
-            quota_max: call.meter.fetch_bytes_max(),
+            broker_max: u64::from(ctx.node.settings.limits.fetch_bytes_max),
+            quota_max: ctx.meter.fetch_bytes_max(),
             min_bytes: bytes(request.min_bytes),
         },
-        nonsense: nonsense(request),
-        forbidden: fetch_read::forbidden(call, kind, context.partitions()),
+        param_error: validate_params(request),
+        unauthorized_topics: fetch_read::unauthorized_topics(ctx, kind, fetch_ctx.partitions()),
     }
 }
 
 /// The answer to a consumer that owes something. Its session goes on.
-fn nothing_yet(call: &Call, header: &RequestHeader, context: &FetchContext, throttle: Duration) -> Answer {
+fn throttled_response(
+    ctx: &RequestContext,
+    header: &RequestHeader,
+    fetch_ctx: &FetchContext,
+    throttle: Duration,
+) -> HandlerResult {
     let response = FetchResponse {
-        session_id: context.session().map_or(0, |session| session.0),
-        throttle_time_ms: in_millis(throttle),
+        session_id: fetch_ctx.session().map_or(0, |session| session.0),
+        throttle_time_ms: throttle_time_ms(throttle),
         ..Default::default()
     };
-    metered(header, call.version, &call.meter, response)
+    respond_throttled(header, ctx.version, &ctx.meter, response)
 }
 
-fn nonsense(request: &FetchRequest) -> Option<ErrorCode> {
+fn validate_params(request: &FetchRequest) -> Option<ErrorCode> {
     if request.max_bytes < 0 {
         return Some(errors::NEGATIVE_FETCH_SIZE);
     }
     (!(0..=1).contains(&request.isolation_level)).then_some(errors::UNKNOWN_ISOLATION)
 }
 
-fn reader(v: i16, request: &FetchRequest) -> FetchClient {
-    let (id, epoch) = if v < WITH_REPLICA_STATE {
+fn parse_reader(version: i16, request: &FetchRequest) -> FetchClient {
+    let (id, epoch) = if version < REPLICA_STATE_MIN_VERSION {
         (request.replica_id, -1)
     } else {
         (
@@ -155,7 +164,7 @@ fn reader(v: i16, request: &FetchRequest) -> FetchClient {
         };
     }
     FetchClient::Consumer {
-        client_metadata: if v < WITH_CLIENT_METADATA {
+        client_metadata: if version < CLIENT_METADATA_MIN_VERSION {
             ClientMetadata::Absent
         } else {
             ClientMetadata::Present
@@ -167,23 +176,23 @@ fn reader(v: i16, request: &FetchRequest) -> FetchClient {
     }
 }
 
-fn topic_key(v: i16, name: &str, id: ids::Uuid) -> TopicKey {
-    if v < WITH_IDS {
+fn topic_key(version: i16, name: &str, id: ids::Uuid) -> TopicKey {
+    if version < TOPIC_IDS_MIN_VERSION {
         TopicKey::Name(name.into())
     } else {
         TopicKey::Id(ids::TopicId(id))
     }
 }
 
-fn wanted(v: i16, topics: &[FetchTopic]) -> Vec<(PartitionKey, PartitionFetchParams)> {
-    let of_partition = |topic: &TopicKey, partition: &FetchPartition| {
+fn requested_partitions(version: i16, topics: &[FetchTopic]) -> Vec<(PartitionKey, PartitionFetchParams)> {
+    let convert = |topic: &TopicKey, partition: &FetchPartition| {
         let key = PartitionKey {
             topic: topic.clone(),
             index: PartitionIndex(partition.partition),
         };
         // Any negative epoch is "not known" (F-3).
         let epoch = |epoch: i32| (0 <= epoch).then_some(LeaderEpoch(epoch));
-        let wanted = PartitionFetchParams {
+        let requested = PartitionFetchParams {
             offset: Offset(partition.fetch_offset),
             max_bytes: partition.partition_max_bytes,
             leader_epoch: epoch(partition.current_leader_epoch),
@@ -191,34 +200,34 @@ fn wanted(v: i16, topics: &[FetchTopic]) -> Vec<(PartitionKey, PartitionFetchPar
             log_start: (0 <= partition.log_start_offset)
                 .then_some(LogStart(Offset(partition.log_start_offset))),
         };
-        (key, wanted)
+        (key, requested)
     };
-    let mut wanted: Vec<(PartitionKey, PartitionFetchParams)> = Vec::new();
-    let mut places: BTreeMap<PartitionKey, usize> = BTreeMap::new();
+    let mut requested: Vec<(PartitionKey, PartitionFetchParams)> = Vec::new();
+    let mut indexes: BTreeMap<PartitionKey, usize> = BTreeMap::new();
     for topic in topics {
-        let named = topic_key(v, &topic.topic, topic.topic_id);
+        let named = topic_key(version, &topic.topic, topic.topic_id);
         for partition in &topic.partitions {
-            let (key, what) = of_partition(&named, partition);
+            let (key, params) = convert(&named, partition);
             // A partition named twice is read once, in its first place, as it was named last: a small request must not
             // have the same records read, and sent, ten thousand times.
-            match places.entry(key.clone()) {
-                Entry::Occupied(place) => wanted[*place.get()].1 = what,
-                Entry::Vacant(place) => {
-                    place.insert(wanted.len());
-                    wanted.push((key, what));
+            match indexes.entry(key.clone()) {
+                Entry::Occupied(index) => requested[*index.get()].1 = params,
+                Entry::Vacant(index) => {
+                    index.insert(requested.len());
+                    requested.push((key, params));
                 }
             }
         }
     }
-    wanted
+    requested
 }
 
-fn forgotten(v: i16, request: &FetchRequest) -> Vec<PartitionKey> {
+fn forgotten_partitions(version: i16, request: &FetchRequest) -> Vec<PartitionKey> {
     request
         .forgotten_topics_data
         .iter()
         .flat_map(|topic| {
-            let key = topic_key(v, &topic.topic, topic.topic_id);
+            let key = topic_key(version, &topic.topic, topic.topic_id);
             let keyed = move |index: &i32| PartitionKey {
                 topic: key.clone(),
                 index: PartitionIndex(*index),
@@ -228,35 +237,41 @@ fn forgotten(v: i16, request: &FetchRequest) -> Vec<PartitionKey> {
         .collect()
 }
 
-async fn answer(
-    call: Call,
+async fn complete_fetch(
+    ctx: RequestContext,
     header: RequestHeader,
-    context: FetchContext,
-    reading: Reading,
+    fetch_ctx: FetchContext,
+    params: FetchParams,
     max_wait: Duration,
-) -> Answer {
-    let (mut reads, due) = read_all(&call, &context, &reading, max_wait, Round::First);
-    if !due {
-        reads = wait(&call, &context, &reading, max_wait, reads).await;
+) -> HandlerResult {
+    let (mut reads, is_complete) = read_all(&ctx, &fetch_ctx, &params, max_wait, ReadPass::First);
+    if !is_complete {
+        reads = wait_for_data(&ctx, &fetch_ctx, &params, max_wait, reads).await;
     }
-    reads.iter().for_each(|read| count(reading.reader, read));
-    if let Some(throttled) = Throttled::of(&call, reading.reader) {
-        reads.iter().flatten().for_each(|read| throttled.charge(read));
+    reads.iter().for_each(|read| record_traffic(params.reader, read));
+    if let Some(follower_throttle) = FollowerThrottle::for_reader(&ctx, params.reader) {
+        reads
+            .iter()
+            .flatten()
+            .for_each(|read| follower_throttle.record(read));
     }
-    if let Nearby::Follower(id) = reading.nearby {
+    if let RackRole::Follower(id) = params.rack_role {
         for read in reads.iter().flatten().filter(|read| read.diverging.is_none()) {
-            let mut followers = read.hosted.followers.lock();
-            followers.record_sent_high_watermark(id, read.leader_epoch, read.watermark);
+            let mut followers = read.handle.followers.lock();
+            followers.record_sent_high_watermark(id, read.leader_epoch, read.high_watermark);
         }
     }
-    let noted: Vec<_> = context
+    let summaries: Vec<_> = fetch_ctx
         .partitions()
         .iter()
         .zip(&reads)
-        .map(|((key, _), read)| (key.clone(), fetch_answer::noted(read)))
+        .map(|((key, _), read)| (key.clone(), fetch_answer::session_summary(read)))
         .collect();
-    let listings = call.node.fetch_sessions.answered(&context, &noted, &call.image);
-    let mut listed: Vec<_> = context
+    let listings = ctx
+        .node
+        .fetch_sessions
+        .record_response(&fetch_ctx, &summaries, &ctx.image);
+    let mut listed: Vec<_> = fetch_ctx
         .partitions()
         .iter()
         .zip(reads)
@@ -269,70 +284,71 @@ async fn answer(
         read.as_ref()
             .is_err_and(|failure| failure.resolved == Resolved::No)
     });
-    let asked_by = match reading.reader {
-        FetchClient::Follower { .. } => AskedBy::Follower,
-        FetchClient::Consumer { .. } => AskedBy::Client,
+    let requester = match params.reader {
+        FetchClient::Follower { .. } => Requester::Follower,
+        FetchClient::Consumer { .. } => Requester::Client,
     };
-    fetch_answer::assemble(&call, &header, context.session(), listed.into_iter(), asked_by)
+    fetch_answer::encode_response(&ctx, &header, fetch_ctx.session(), listed.into_iter(), requester)
 }
 
 /// Counts what a partition gave.
-fn count(reader: FetchClient, read: &Result<Read, Failure>) {
+fn record_traffic(reader: FetchClient, read: &Result<PartitionRead, PartitionFetchError>) {
     match (read, reader) {
-        (Ok(read), FetchClient::Follower { .. }) => read.hosted.traffic.replicated_out(read.size() as u64),
-        (Ok(read), FetchClient::Consumer { .. }) => read.hosted.traffic.consumed(read.size() as u64),
+        (Ok(read), FetchClient::Follower { .. }) => read.handle.traffic.replicated_out(read.size() as u64),
+        (Ok(read), FetchClient::Consumer { .. }) => read.handle.traffic.consumed(read.size() as u64),
         (
-            Err(Failure {
-                broken: Some(hosted), ..
+            Err(PartitionFetchError {
+                failed_log: Some(handle),
+                ..
             }),
             _,
-        ) => hosted.traffic.fetch_failed(),
+        ) => handle.traffic.fetch_failed(),
         (Err(_), _) => {}
     }
 }
 
 /// Whether a follower's fetch is reported to the lane: once a request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Round {
+enum ReadPass {
     First,
-    Again,
+    Retry,
 }
 
 /// Reads all partitions in order; says whether the answer is due (F-11, F-12).
 fn read_all(
-    call: &Call,
-    context: &FetchContext,
-    reading: &Reading,
+    ctx: &RequestContext,
+    fetch_ctx: &FetchContext,
+    params: &FetchParams,
     max_wait: Duration,
-    round: Round,
-) -> (Vec<Result<Read, Failure>>, bool) {
-    let mut budget = FetchBudget::new(reading.sizes);
+    pass: ReadPass,
+) -> (Vec<Result<PartitionRead, PartitionFetchError>>, bool) {
+    let mut budget = FetchBudget::new(params.sizes);
     let mut outcome = ReadOutcome::Normal;
-    let partitions = context.partitions();
+    let partitions = fetch_ctx.partitions();
     let mut reads = Vec::with_capacity(partitions.len());
-    let mut throttled = Throttled::of(call, reading.reader);
-    for (key, wanted) in partitions {
-        let mut read = match reading.nonsense {
-            Some(code) => Err(Failure::plain(code)),
-            None => fetch_read::read(call, reading, key, wanted, &budget),
+    let mut follower_throttle = FollowerThrottle::for_reader(ctx, params.reader);
+    for (key, requested) in partitions {
+        let mut read = match params.param_error {
+            Some(code) => Err(PartitionFetchError::new(code)),
+            None => fetch_read::read(ctx, params, key, requested, &budget),
         };
         match &mut read {
             Ok(read) => {
-                if let Some(throttled) = &mut throttled {
-                    throttled.hold_back(read, wanted.offset);
+                if let Some(follower_throttle) = &mut follower_throttle {
+                    follower_throttle.maybe_throttle(read, requested.offset);
                 }
                 budget.consume(read.size() as u64);
-                if read.diverging.is_some() || read.preferred.is_some() {
+                if read.diverging.is_some() || read.preferred_read_replica.is_some() {
                     outcome = ReadOutcome::RespondImmediately;
-                } else if let (FetchClient::Follower { id, epoch }, Round::First) = (reading.reader, round) {
-                    fetch_read::report(call, reading, id, epoch, wanted, read);
+                } else if let (FetchClient::Follower { id, epoch }, ReadPass::First) = (params.reader, pass) {
+                    fetch_read::report_follower_fetch(ctx, params, id, epoch, requested, read);
                 }
-                if let Nearby::Follower(id) = reading.nearby
+                if let RackRole::Follower(id) = params.rack_role
                     && read
-                        .hosted
+                        .handle
                         .followers
                         .lock()
-                        .needs_high_watermark(id, read.watermark)
+                        .needs_high_watermark(id, read.high_watermark)
                 {
                     outcome = ReadOutcome::RespondImmediately;
                 }
@@ -341,19 +357,19 @@ fn read_all(
         }
         reads.push(read);
     }
-    let due = budget.should_respond_now(max_wait, partitions.len(), outcome);
-    (reads, due)
+    let is_complete = budget.should_respond_now(max_wait, partitions.len(), outcome);
+    (reads, is_complete)
 }
 
 /// Waits until enough is there, something must be told, or the time is over (F-13).
-async fn wait(
-    call: &Call,
-    context: &FetchContext,
-    reading: &Reading,
+async fn wait_for_data(
+    ctx: &RequestContext,
+    fetch_ctx: &FetchContext,
+    params: &FetchParams,
     max_wait: Duration,
-    first: Vec<Result<Read, Failure>>,
-) -> Vec<Result<Read, Failure>> {
-    let bound = match reading.reader {
+    first: Vec<Result<PartitionRead, PartitionFetchError>>,
+) -> Vec<Result<PartitionRead, PartitionFetchError>> {
+    let bound = match params.reader {
         FetchClient::Follower { .. } => FetchIsolation::LogEnd,
         FetchClient::Consumer {
             isolation: IsolationLevel::ReadCommitted,
@@ -364,74 +380,80 @@ async fn wait(
             ..
         } => FetchIsolation::HighWatermark,
     };
-    let waiting = Waiting::register(call, first, bound);
-    if let Nearby::Follower(_) = reading.nearby {
-        waiting.add(FetchIsolation::HighWatermark);
+    let delayed = DelayedFetch::register(ctx, first, bound);
+    if let RackRole::Follower(_) = params.rack_role {
+        delayed.watch(FetchIsolation::HighWatermark);
     }
     let deadline = tokio::time::sleep(max_wait);
     tokio::pin!(deadline);
     loop {
         tokio::select! {
-            () = waiting.woken.notified() => {}
-            () = &mut deadline => return read_all(call, context, reading, Duration::ZERO, Round::Again).0,
+            () = delayed.notify.notified() => {}
+            () = &mut deadline => return read_all(ctx, fetch_ctx, params, Duration::ZERO, ReadPass::Retry).0,
         }
         // Whatever happens from here on leaves a permit.
-        let (reads, due) = read_all(call, context, reading, max_wait, Round::Again);
-        if due {
+        let (reads, is_complete) = read_all(ctx, fetch_ctx, params, max_wait, ReadPass::Retry);
+        if is_complete {
             return reads;
         }
     }
 }
 
 /// A fetch registered at its partitions, taken out when it is dropped.
-struct Waiting {
-    woken: Arc<Notify>,
-    partitions: Vec<(Arc<Hosted>, Looked)>,
-    _counted: WaitCount,
+struct DelayedFetch {
+    notify: Arc<Notify>,
+    partitions: Vec<(Arc<PartitionHandle>, WakeCounts)>,
+    _gauge: GaugeGuard,
 }
 
-impl Waiting {
+impl DelayedFetch {
     /// Where it has read; with a failure among them it would not wait.
-    fn register(call: &Call, reads: Vec<Result<Read, Failure>>, bound: FetchIsolation) -> Waiting {
-        let woken = Arc::new(Notify::new());
+    fn register(
+        ctx: &RequestContext,
+        reads: Vec<Result<PartitionRead, PartitionFetchError>>,
+        bound: FetchIsolation,
+    ) -> DelayedFetch {
+        let notify = Arc::new(Notify::new());
         let partitions = reads
             .into_iter()
             .flatten()
-            .map(|read| (read.hosted, read.looked))
+            .map(|read| (read.handle, read.wake_counts))
             .collect();
-        let waiting = Waiting {
-            woken,
+        let delayed = DelayedFetch {
+            notify,
             partitions,
-            _counted: call.node.metrics.waiting.fetch(),
+            _gauge: ctx.node.metrics.purgatory.fetch(),
         };
-        waiting.add(bound);
-        waiting
+        delayed.watch(bound);
+        delayed
     }
 
     /// It is woken whenever this bound of a partition moves.
-    fn add(&self, bound: FetchIsolation) {
-        for (hosted, looked) in &self.partitions {
-            hosted.waits.add(bound, &self.woken, *looked);
+    fn watch(&self, bound: FetchIsolation) {
+        for (handle, wake_counts) in &self.partitions {
+            handle.delayed_fetches.register(bound, &self.notify, *wake_counts);
         }
     }
 }
 
-impl Drop for Waiting {
+impl Drop for DelayedFetch {
     fn drop(&mut self) {
-        for (hosted, _) in &self.partitions {
-            hosted.waits.withdraw(&self.woken);
+        for (handle, _) in &self.partitions {
+            handle.delayed_fetches.unregister(&self.notify);
         }
     }
 }
 
-impl Refusable for FetchRequest {
-    fn refused(&self, call: &Call, code: ErrorCode) -> Option<FetchResponse> {
-        let v = call.version.0;
-        let failed: Vec<_> = wanted(v, &self.topics);
-        let reads = failed.iter().map(|(key, _)| (key, Err(Failure::plain(code))));
+impl ErrorResponse for FetchRequest {
+    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<FetchResponse> {
+        let version = ctx.version.0;
+        let failed: Vec<_> = requested_partitions(version, &self.topics);
+        let reads = failed
+            .iter()
+            .map(|(key, _)| (key, Err(PartitionFetchError::new(code))));
         Some(FetchResponse {
             error_code: code,
-            ..fetch_answer::response(call, None, reads).0
+            ..fetch_answer::build_response(ctx, None, reads).0
         })
     }
 }
@@ -457,9 +479,9 @@ mod tests {
             topic(vec![partition(1, 8)]),
         ];
 
-        let read: Vec<(i32, i64)> = wanted(12, &topics)
+        let read: Vec<(i32, i64)> = requested_partitions(12, &topics)
             .into_iter()
-            .map(|(key, wanted)| (key.index.0, wanted.offset.0))
+            .map(|(key, requested)| (key.index.0, requested.offset.0))
             .collect();
 
         assert_eq!(read, [(1, 8), (0, 6)]);

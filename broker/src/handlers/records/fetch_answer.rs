@@ -19,17 +19,17 @@ use wire::messages::fetch::{
 };
 use wire::{ErrorCode, Records, RequestHeader, frame};
 
-use super::fetch_read::{Failure, Read, Resolved};
-use crate::handlers::answer::{Answer, in_millis};
-use crate::handlers::call::Call;
-use crate::metrics::AskedBy;
+use super::fetch_read::{PartitionFetchError, PartitionRead, Resolved};
+use crate::handlers::answer::{HandlerResult, throttle_time_ms};
+use crate::handlers::call::RequestContext;
+use crate::metrics::Requester;
 use crate::net::response::{FileSlice, Response};
 
 /// First version whose clients take leader hints.
-const WITH_HINTS: i16 = 16;
+const LEADER_HINTS_MIN_VERSION: i16 = 16;
 
 /// What the session must know of an answer.
-pub fn noted(read: &Result<Read, Failure>) -> PartitionReadResult {
+pub fn session_summary(read: &Result<PartitionRead, PartitionFetchError>) -> PartitionReadResult {
     match read {
         Err(_) => PartitionReadResult::Failed,
         Ok(read) => PartitionReadResult::Read {
@@ -38,9 +38,9 @@ pub fn noted(read: &Result<Read, Failure>) -> PartitionReadResult {
             } else {
                 HasRecords::Yes
             },
-            high_watermark: read.watermark,
+            high_watermark: read.high_watermark,
             log_start: read.log_start,
-            hint: match (read.diverging, read.preferred) {
+            hint: match (read.diverging, read.preferred_read_replica) {
                 (Some(_), _) => ResponseHint::Diverging,
                 (None, Some(replica)) => ResponseHint::PreferredReplica(replica),
                 (None, None) => ResponseHint::None,
@@ -50,55 +50,58 @@ pub fn noted(read: &Result<Read, Failure>) -> PartitionReadResult {
 }
 
 /// The whole answer.
-pub fn assemble<'a>(
-    call: &Call,
+pub fn encode_response<'a>(
+    ctx: &RequestContext,
     header: &RequestHeader,
     session: Option<SessionId>,
-    listed: impl Iterator<Item = (&'a PartitionKey, Result<Read, Failure>)>,
-    asked_by: AskedBy,
-) -> Answer {
-    let (mut response, slices) = response(call, session, listed);
-    let written = |response: &FetchResponse| {
-        frame::response(header.api_key, call.version, header.correlation_id, response)
+    listed: impl Iterator<Item = (&'a PartitionKey, Result<PartitionRead, PartitionFetchError>)>,
+    requester: Requester,
+) -> HandlerResult {
+    let (mut response, slices) = build_response(ctx, session, listed);
+    let encode = |response: &FetchResponse| {
+        frame::response(header.api_key, ctx.version, header.correlation_id, response)
     };
     let mut throttle = Duration::ZERO;
-    let mut encoded = written(&response);
-    if let (AskedBy::Client, Ok(whole)) = (asked_by, &encoded) {
-        throttle = call.meter.fetched(whole.size()).max(call.meter.throttle());
+    let mut encoded = encode(&response);
+    if let (Requester::Client, Ok(whole)) = (requester, &encoded) {
+        throttle = ctx
+            .meter
+            .record_fetch(whole.size())
+            .max(ctx.meter.throttle_time());
         if !throttle.is_zero() {
-            response.throttle_time_ms = in_millis(throttle);
-            encoded = written(&response);
+            response.throttle_time_ms = throttle_time_ms(throttle);
+            encoded = encode(&response);
         }
     }
     match encoded {
         Ok(encoded) => {
-            let response = Response::with_slices(encoded, &slices).asked_by(asked_by);
-            Answer::Send(response.throttled(throttle))
+            let response = Response::with_slices(encoded, &slices).requester(requester);
+            HandlerResult::Send(response.with_throttle(throttle))
         }
         Err(error) => {
             tracing::error!(%error, "a fetch cannot be answered");
-            Answer::Close
+            HandlerResult::Close
         }
     }
 }
 
 /// The message, and the slices that its slots stand for.
-pub fn response<'a>(
-    call: &Call,
+pub fn build_response<'a>(
+    ctx: &RequestContext,
     session: Option<SessionId>,
-    listed: impl Iterator<Item = (&'a PartitionKey, Result<Read, Failure>)>,
+    listed: impl Iterator<Item = (&'a PartitionKey, Result<PartitionRead, PartitionFetchError>)>,
 ) -> (FetchResponse, Vec<FileSlice>) {
     let mut slices = Vec::new();
-    let mut told = BTreeSet::new();
+    let mut leaders = BTreeSet::new();
     let mut responses: Vec<FetchableTopicResponse> = Vec::new();
     let mut last: Option<&TopicKey> = None;
     for (key, read) in listed {
         let partition = match read {
-            Ok(read) => given(key.index.0, read, &mut slices),
-            Err(failure) => failed(call, key.index.0, &failure, &mut told),
+            Ok(read) => partition_data(key.index.0, read, &mut slices),
+            Err(failure) => error_result(ctx, key.index.0, &failure, &mut leaders),
         };
         if last != Some(&key.topic) {
-            responses.push(of_topic(&key.topic));
+            responses.push(topic_response(&key.topic));
             last = Some(&key.topic);
         }
         if let Some(topic) = responses.last_mut() {
@@ -108,13 +111,13 @@ pub fn response<'a>(
     let response = FetchResponse {
         session_id: session.map_or(0, |session| session.0),
         responses,
-        node_endpoints: endpoints(call, &told),
+        node_endpoints: node_endpoints(ctx, &leaders),
         ..Default::default()
     };
     (response, slices)
 }
 
-fn of_topic(key: &TopicKey) -> FetchableTopicResponse {
+fn topic_response(key: &TopicKey) -> FetchableTopicResponse {
     match key {
         TopicKey::Name(name) => FetchableTopicResponse {
             topic: name.to_string(),
@@ -127,14 +130,14 @@ fn of_topic(key: &TopicKey) -> FetchableTopicResponse {
     }
 }
 
-fn given(index: i32, read: Read, slices: &mut Vec<FileSlice>) -> PartitionData {
+fn partition_data(index: i32, read: PartitionRead, slices: &mut Vec<FileSlice>) -> PartitionData {
     let records = match read.slice {
         Some(slice) => {
             let id = u32::try_from(slices.len()).expect("a request has fewer partitions than 2^32");
             let size = slice.size_bytes as usize;
             slices.push(FileSlice {
                 file: slice.file,
-                at: slice.position,
+                position: slice.position,
                 size,
             });
             Records::Slot { id, size }
@@ -147,7 +150,7 @@ fn given(index: i32, read: Read, slices: &mut Vec<FileSlice>) -> PartitionData {
     };
     PartitionData {
         partition_index: index,
-        high_watermark: read.watermark.0.0,
+        high_watermark: read.high_watermark.0.0,
         last_stable_offset: read.last_stable.0,
         log_start_offset: read.log_start.0.0,
         diverging_epoch: read
@@ -158,21 +161,26 @@ fn given(index: i32, read: Read, slices: &mut Vec<FileSlice>) -> PartitionData {
             })
             .unwrap_or_default(),
         aborted_transactions: read.aborted.map(|all| all.into_iter().map(aborted).collect()),
-        preferred_read_replica: read.preferred.map_or(-1, |replica| replica.0),
+        preferred_read_replica: read.preferred_read_replica.map_or(-1, |replica| replica.0),
         records,
         ..Default::default()
     }
 }
 
-fn failed(call: &Call, index: i32, failure: &Failure, told: &mut BTreeSet<BrokerId>) -> PartitionData {
-    let names_leader = matches!(
+fn error_result(
+    ctx: &RequestContext,
+    index: i32,
+    failure: &PartitionFetchError,
+    leaders: &mut BTreeSet<BrokerId>,
+) -> PartitionData {
+    let needs_leader_hint = matches!(
         failure.code,
         ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::FENCED_LEADER_EPOCH
     );
     let hint = failure
         .hint
-        .filter(|_| names_leader && WITH_HINTS <= call.version.0);
-    told.extend(hint.and_then(|hint| hint.leader));
+        .filter(|_| needs_leader_hint && LEADER_HINTS_MIN_VERSION <= ctx.version.0);
+    leaders.extend(hint.and_then(|hint| hint.leader));
     PartitionData {
         partition_index: index,
         error_code: failure.code,
@@ -190,10 +198,10 @@ fn failed(call: &Call, index: i32, failure: &Failure, told: &mut BTreeSet<Broker
     }
 }
 
-fn endpoints(call: &Call, told: &BTreeSet<BrokerId>) -> Vec<NodeEndpoint> {
-    let image = Arc::clone(&call.node.published.load().image);
+fn node_endpoints(ctx: &RequestContext, leaders: &BTreeSet<BrokerId>) -> Vec<NodeEndpoint> {
+    let image = Arc::clone(&ctx.node.published.load().image);
     let endpoint = |leader: &BrokerId| {
-        let (endpoint, rack) = hints::leader_endpoint(&image, *leader, &call.listener)?;
+        let (endpoint, rack) = hints::leader_endpoint(&image, *leader, &ctx.listener)?;
         Some(NodeEndpoint {
             node_id: leader.0,
             host: endpoint.host.clone(),
@@ -201,5 +209,5 @@ fn endpoints(call: &Call, told: &BTreeSet<BrokerId>) -> Vec<NodeEndpoint> {
             rack: rack.map(str::to_owned),
         })
     };
-    told.iter().filter_map(endpoint).collect()
+    leaders.iter().filter_map(endpoint).collect()
 }

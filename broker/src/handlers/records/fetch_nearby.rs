@@ -8,42 +8,50 @@ use ids::{BrokerId, Offset};
 use metadata::config::ReplicaSelector;
 
 use crate::convert;
-use crate::handlers::call::Call;
-use crate::storage::hosted::Hosted;
+use crate::handlers::call::RequestContext;
+use crate::storage::hosted::PartitionHandle;
 
 /// What a request has to do with racks.
-pub(super) enum Nearby {
+pub(super) enum RackRole {
     /// Nothing: no selector is configured, or the consumer names no rack.
-    No,
+    Disabled,
     /// A consumer in this rack, which may be sent elsewhere.
     Consumer(String),
     /// A follower, to which consumers may be sent.
     Follower(BrokerId),
 }
 
-impl Nearby {
+impl RackRole {
     /// Of a request that names this rack.
-    pub fn of(call: &Call, reader: FetchClient, rack: &str) -> Nearby {
+    pub fn for_request(ctx: &RequestContext, reader: FetchClient, rack: &str) -> RackRole {
         match reader {
-            _ if call.node.settings.replica_selector != ReplicaSelector::RackAware => Nearby::No,
-            FetchClient::Follower { id, .. } => Nearby::Follower(id),
-            FetchClient::Consumer { .. } if rack.is_empty() => Nearby::No,
-            FetchClient::Consumer { .. } => Nearby::Consumer(rack.to_owned()),
+            _ if ctx.node.settings.replica_selector != ReplicaSelector::RackAware => RackRole::Disabled,
+            FetchClient::Follower { id, .. } => RackRole::Follower(id),
+            FetchClient::Consumer { .. } if rack.is_empty() => RackRole::Disabled,
+            FetchClient::Consumer { .. } => RackRole::Consumer(rack.to_owned()),
         }
     }
 
     /// The replica at which this reader is to read instead.
-    pub fn preferred(&self, call: &Call, hosted: &Hosted, from: Offset) -> Option<BrokerId> {
-        let Nearby::Consumer(rack) = self else {
+    pub fn preferred_read_replica(
+        &self,
+        ctx: &RequestContext,
+        handle: &PartitionHandle,
+        from: Offset,
+    ) -> Option<BrokerId> {
+        let RackRole::Consumer(rack) = self else {
             return None;
         };
         // A client knows only those brokers that have the listener by which it came.
-        let is_near = |broker| {
-            hints::leader_endpoint(&call.image, broker, &call.listener)
-                .is_some_and(|(_, there)| there == Some(rack))
+        let is_in_rack = |broker| {
+            hints::leader_endpoint(&ctx.image, broker, &ctx.listener)
+                .is_some_and(|(_, broker_rack)| broker_rack == Some(rack))
         };
-        let (seen, start) = (hosted.seen.load(), convert::facts(hosted.log.bounds()).start);
-        let followers = hosted.followers.lock();
-        followers.preferred_read_replica(&seen.assignment, from, start, is_near)
+        let (snapshot, start) = (
+            handle.snapshot.load(),
+            convert::log_offsets(handle.log.bounds()).start,
+        );
+        let followers = handle.followers.lock();
+        followers.preferred_read_replica(&snapshot.assignment, from, start, is_in_rack)
     }
 }

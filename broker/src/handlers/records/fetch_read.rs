@@ -18,63 +18,64 @@ use metadata::image::Topic;
 use partition_log::{AbortedTransaction, FileSlice, FirstBatch};
 use wire::ErrorCode;
 
-use super::fetch_nearby::Nearby;
+use super::fetch_nearby::RackRole;
 use crate::errors;
-use crate::handlers::call::Call;
+use crate::handlers::call::RequestContext;
 use crate::storage::event::Event;
-use crate::storage::hosted::{Hosted, NotHere};
-use crate::storage::waiting_fetches::Looked;
+use crate::storage::hosted::{PartitionHandle, PartitionUnavailable};
+use crate::storage::waiting_fetches::WakeCounts;
 
 /// Who reads, and how.
-pub(super) struct Reading {
+pub(super) struct FetchParams {
     pub reader: FetchClient,
-    pub nearby: Nearby,
+    pub rack_role: RackRole,
     pub session: Option<SessionId>,
     pub sizes: FetchLimits,
     /// A limit of the request, or its isolation, is one that no request has.
-    pub nonsense: Option<ErrorCode>,
+    pub param_error: Option<ErrorCode>,
     /// Topics that the client may not read; mostly none.
-    pub forbidden: BTreeSet<TopicKey>,
+    pub unauthorized_topics: BTreeSet<TopicKey>,
 }
 
 /// The topics that a client wants and may not read. Asked once for a request, however often it reads while it waits. Whether
 /// there is a topic of an id is no secret, whether there is one of a name is.
-pub(super) fn forbidden(
-    call: &Call,
+pub(super) fn unauthorized_topics(
+    ctx: &RequestContext,
     reader: ReaderKind,
     partitions: &[(PartitionKey, PartitionFetchParams)],
 ) -> BTreeSet<TopicKey> {
-    let mut forbidden = BTreeSet::new();
-    if reader == ReaderKind::Follower || call.node.settings.authorizer.is_none() {
-        return forbidden;
+    let mut unauthorized = BTreeSet::new();
+    if reader == ReaderKind::Follower || ctx.node.settings.authorizer.is_none() {
+        return unauthorized;
     }
     let mut last = None;
     for (PartitionKey { topic: key, .. }, _) in partitions {
-        if last.replace(key) == Some(key) || forbidden.contains(key) {
+        if last.replace(key) == Some(key) || unauthorized.contains(key) {
             continue;
         }
-        let name = match (key, topic(call, key)) {
+        let name = match (key, resolve_topic(ctx, key)) {
             (TopicKey::Name(name), _) => name.as_ref(),
-            (TopicKey::Id(_), Ok(known)) => known.name.as_str(),
+            (TopicKey::Id(_), Ok(found)) => found.name.as_str(),
             (TopicKey::Id(_), Err(_)) => continue,
         };
-        if !call.may_with_topic(Operation::Read, name) {
-            forbidden.insert(key.clone());
+        if !ctx.authorize_topic(Operation::Read, name) {
+            unauthorized.insert(key.clone());
         }
     }
-    forbidden
+    unauthorized
 }
 
 /// What one partition gives.
-pub struct Read {
+#[doc(alias = "LogReadResult")]
+pub struct PartitionRead {
     /// Where it was read.
-    pub hosted: Arc<Hosted>,
+    pub handle: Arc<PartitionHandle>,
     /// What had happened there before.
-    pub looked: Looked,
+    pub wake_counts: WakeCounts,
     /// Under which leadership.
     pub leader_epoch: LeaderEpoch,
     /// The watermark before the read.
-    pub watermark: HighWatermark,
+    pub high_watermark: HighWatermark,
     /// The last stable offset before the read.
     pub last_stable: Offset,
     /// First readable offset.
@@ -86,12 +87,12 @@ pub struct Read {
     /// Where the reader's history leaves ours.
     pub diverging: Option<EpochEndOffset>,
     /// Where the reader is to read instead (F-45).
-    pub preferred: Option<BrokerId>,
+    pub preferred_read_replica: Option<BrokerId>,
     /// Transactions whose records a read-committed reader skips.
     pub aborted: Option<Vec<AbortedTransaction>>,
 }
 
-impl Read {
+impl PartitionRead {
     /// Bytes of records.
     pub fn size(&self) -> usize {
         self.slice.as_ref().map_or(0, |slice| slice.size_bytes as usize)
@@ -99,7 +100,7 @@ impl Read {
 }
 
 /// Why a partition gives nothing.
-pub struct Failure {
+pub struct PartitionFetchError {
     /// Told to the client.
     pub code: ErrorCode,
     /// Who leads, where that helps (F-6).
@@ -107,7 +108,7 @@ pub struct Failure {
     /// Whether the list of aborted transactions is null or empty: clients see both (F-9).
     pub resolved: Resolved,
     /// The log that could not be read, where that is why.
-    pub broken: Option<Arc<Hosted>>,
+    pub failed_log: Option<Arc<PartitionHandle>>,
 }
 
 /// Whether the partition was found at all.
@@ -119,27 +120,27 @@ pub enum Resolved {
     No,
 }
 
-impl Failure {
+impl PartitionFetchError {
     /// A failure of reading that says nothing but its code.
-    pub fn plain(code: ErrorCode) -> Failure {
-        Failure {
+    pub fn new(code: ErrorCode) -> PartitionFetchError {
+        PartitionFetchError {
             code,
             hint: None,
             resolved: Resolved::Yes,
-            broken: None,
+            failed_log: None,
         }
     }
 
-    fn unresolved(code: ErrorCode) -> Failure {
-        Failure {
+    fn unresolved(code: ErrorCode) -> PartitionFetchError {
+        PartitionFetchError {
             resolved: Resolved::No,
-            ..Failure::plain(code)
+            ..PartitionFetchError::new(code)
         }
     }
 }
 
-impl From<FetchRefusal> for Failure {
-    fn from(refusal: FetchRefusal) -> Failure {
+impl From<FetchRefusal> for PartitionFetchError {
+    fn from(refusal: FetchRefusal) -> PartitionFetchError {
         let hint = match refusal {
             FetchRefusal::NotLeader { hint }
             | FetchRefusal::FencedLeaderEpoch { hint, .. }
@@ -150,39 +151,40 @@ impl From<FetchRefusal> for Failure {
             | FetchRefusal::UnknownLeaderEpoch { .. }
             | FetchRefusal::OffsetOutOfRange { .. } => None,
         };
-        Failure {
+        PartitionFetchError {
             hint,
-            ..Failure::plain(errors::of_fetch(&refusal))
+            ..PartitionFetchError::new(errors::code_for_fetch(&refusal))
         }
     }
 }
 
-fn topic<'a>(call: &'a Call, key: &TopicKey) -> Result<&'a Arc<Topic>, Failure> {
+fn resolve_topic<'a>(ctx: &'a RequestContext, key: &TopicKey) -> Result<&'a Arc<Topic>, PartitionFetchError> {
     match key {
-        TopicKey::Id(id) => call
+        TopicKey::Id(id) => ctx
             .image
             .topics
             .get(id)
-            .ok_or_else(|| Failure::unresolved(ErrorCode::UNKNOWN_TOPIC_ID)),
+            .ok_or_else(|| PartitionFetchError::unresolved(ErrorCode::UNKNOWN_TOPIC_ID)),
         TopicKey::Name(name) => {
-            let known = call.image.topic_by_name(name);
-            known.ok_or_else(|| Failure::unresolved(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))
+            let found = ctx.image.topic_by_name(name);
+            found.ok_or_else(|| PartitionFetchError::unresolved(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))
         }
     }
 }
 
 /// What has the name now under which a session knew a topic that is gone (F-21). Its id is another, so nothing is read there.
-fn successor<'a>(
-    call: &'a Call,
-    reading: &Reading,
+fn recreated_topic<'a>(
+    ctx: &'a RequestContext,
+    params: &FetchParams,
     key: &PartitionKey,
-) -> Option<Result<&'a Arc<Topic>, Failure>> {
-    let name = call.node.fetch_sessions.name(reading.session?, key)?;
-    if matches!(reading.reader, FetchClient::Consumer { .. }) && !call.may_with_topic(Operation::Read, &name)
-    {
-        return Some(Err(Failure::unresolved(ErrorCode::TOPIC_AUTHORIZATION_FAILED)));
+) -> Option<Result<&'a Arc<Topic>, PartitionFetchError>> {
+    let name = ctx.node.fetch_sessions.name(params.session?, key)?;
+    if matches!(params.reader, FetchClient::Consumer { .. }) && !ctx.authorize_topic(Operation::Read, &name) {
+        return Some(Err(PartitionFetchError::unresolved(
+            ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+        )));
     }
-    Some(topic(call, &TopicKey::Name(name)))
+    Some(resolve_topic(ctx, &TopicKey::Name(name)))
 }
 
 /// Reads one partition.
@@ -190,66 +192,84 @@ fn successor<'a>(
 /// # Errors
 /// The first check that fails.
 pub fn read(
-    call: &Call,
-    reading: &Reading,
+    ctx: &RequestContext,
+    params: &FetchParams,
     key: &PartitionKey,
-    wanted: &PartitionFetchParams,
+    requested: &PartitionFetchParams,
     budget: &FetchBudget,
-) -> Result<Read, Failure> {
-    if reading.forbidden.contains(&key.topic) {
-        return Err(Failure::unresolved(ErrorCode::TOPIC_AUTHORIZATION_FAILED));
+) -> Result<PartitionRead, PartitionFetchError> {
+    if params.unauthorized_topics.contains(&key.topic) {
+        return Err(PartitionFetchError::unresolved(
+            ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+        ));
     }
-    let hosted = hosted(call, reading, key)?;
-    let looked = hosted.waits.looked();
-    let (bound, leader_epoch) = admitted(&hosted, reading, key, wanted)?;
+    let handle = find_partition(ctx, params, key)?;
+    let wake_counts = handle.delayed_fetches.wake_counts();
+    let (bound, leader_epoch) = check_access(&handle, params, key, requested)?;
     let size_max = budget
-        .next_partition(wanted.max_bytes)
-        .map_err(|_| Failure::plain(errors::NEGATIVE_FETCH_SIZE))?;
-    let mut read = unread(&hosted, looked, leader_epoch);
-    read.preferred = reading.nearby.preferred(call, &hosted, wanted.offset);
-    if read.preferred.is_some() {
+        .next_partition(requested.max_bytes)
+        .map_err(|_| PartitionFetchError::new(errors::NEGATIVE_FETCH_SIZE))?;
+    let mut read = empty_read(&handle, wake_counts, leader_epoch);
+    read.preferred_read_replica = params
+        .rack_role
+        .preferred_read_replica(ctx, &handle, requested.offset);
+    if read.preferred_read_replica.is_some() {
         return Ok(read);
     }
-    if let Some(last_fetched) = wanted.last_fetched_epoch {
-        let found = epoch_end(&hosted, last_fetched);
-        read.diverging =
-            fetch::diverging_epoch(last_fetched, wanted.offset, found, read.log_start, read.log_end)?;
+    if let Some(last_fetched) = requested.last_fetched_epoch {
+        let found = epoch_end(&handle, last_fetched);
+        read.diverging = fetch::diverging_epoch(
+            last_fetched,
+            requested.offset,
+            found,
+            read.log_start,
+            read.log_end,
+        )?;
         if read.diverging.is_some() {
             return Ok(read);
         }
     }
-    fetch::check_offset_range(wanted.offset, read.log_start, read.log_end)?;
+    fetch::check_offset_range(requested.offset, read.log_start, read.log_end)?;
     let upto = match bound {
         FetchIsolation::LogEnd => read.log_end.0,
-        FetchIsolation::HighWatermark => read.watermark.0,
+        FetchIsolation::HighWatermark => read.high_watermark.0,
         FetchIsolation::LastStable => read.last_stable,
     };
     let (limit, first) = match size_max {
         PartitionLimit::OneBatchOrUpTo(limit) => (limit, FirstBatch::Always),
         PartitionLimit::UpTo(limit) => (limit, FirstBatch::WithinLimit),
     };
-    if wanted.offset < upto {
+    if requested.offset < upto {
         let limit = u32::try_from(limit).unwrap_or(u32::MAX);
-        let slice = hosted.log.read(wanted.offset, upto, limit, first);
-        read.slice = slice.map_err(|error| Failure {
-            broken: Some(Arc::clone(&hosted)),
-            ..Failure::plain(errors::of_read(&error))
+        let slice = handle.log.read(requested.offset, upto, limit, first);
+        read.slice = slice.map_err(|error| PartitionFetchError {
+            failed_log: Some(Arc::clone(&handle)),
+            ..PartitionFetchError::new(errors::code_for_read(&error))
         })?;
     }
     if let FetchClient::Consumer {
         isolation: IsolationLevel::ReadCommitted,
         ..
-    } = reading.reader
+    } = params.reader
     {
-        read.aborted = Some(aborted(&hosted, wanted.offset, upto, read.slice.as_ref())?);
+        read.aborted = Some(aborted_transactions(
+            &handle,
+            requested.offset,
+            upto,
+            read.slice.as_ref(),
+        )?);
     }
     Ok(read)
 }
 
 /// The replica here (F-2).
-fn hosted(call: &Call, reading: &Reading, key: &PartitionKey) -> Result<Arc<Hosted>, Failure> {
-    let topic =
-        topic(call, &key.topic).or_else(|unknown| successor(call, reading, key).unwrap_or(Err(unknown)))?;
+fn find_partition(
+    ctx: &RequestContext,
+    params: &FetchParams,
+    key: &PartitionKey,
+) -> Result<Arc<PartitionHandle>, PartitionFetchError> {
+    let topic = resolve_topic(ctx, &key.topic)
+        .or_else(|unknown| recreated_topic(ctx, params, key).unwrap_or(Err(unknown)))?;
     let id = PartitionId {
         topic: topic.id,
         index: key.index,
@@ -257,14 +277,14 @@ fn hosted(call: &Call, reading: &Reading, key: &PartitionKey) -> Result<Arc<Host
     let state = topic
         .partitions
         .get(&key.index)
-        .ok_or_else(|| Failure::unresolved(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))?;
-    let hosted = call
+        .ok_or_else(|| PartitionFetchError::unresolved(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))?;
+    let handle = ctx
         .node
         .partitions
-        .find(id, state, call.node.id)
-        .map_err(|why| match why {
-            NotHere::Unopened => FetchRefusal::LogOffline,
-            NotHere::Unknown => {
+        .find(id, state, ctx.node.id)
+        .map_err(|reason| match reason {
+            PartitionUnavailable::LogOffline => FetchRefusal::LogOffline,
+            PartitionUnavailable::NotHosted => {
                 let hint = LeaderHint {
                     leader: state.leader,
                     epoch: state.leader_epoch,
@@ -272,89 +292,93 @@ fn hosted(call: &Call, reading: &Reading, key: &PartitionKey) -> Result<Arc<Host
                 FetchRefusal::NotLeader { hint }
             }
         })?;
-    Ok(hosted)
+    Ok(handle)
 }
 
 /// How far this reader may see, and under which leadership (F-3 to F-7).
-fn admitted(
-    hosted: &Hosted,
-    reading: &Reading,
+fn check_access(
+    handle: &PartitionHandle,
+    params: &FetchParams,
     key: &PartitionKey,
-    wanted: &PartitionFetchParams,
-) -> Result<(FetchIsolation, LeaderEpoch), Failure> {
-    let seen = hosted.seen.load();
-    let claim = ExpectedPartition {
-        leader_epoch: wanted.leader_epoch,
+    requested: &PartitionFetchParams,
+) -> Result<(FetchIsolation, LeaderEpoch), PartitionFetchError> {
+    let snapshot = handle.snapshot.load();
+    let expected = ExpectedPartition {
+        leader_epoch: requested.leader_epoch,
         topic: match key.topic {
             TopicKey::Id(id) => Some(id),
             TopicKey::Name(_) => None,
         },
     };
-    let bound = fetch::validate_fetch(&seen.view, &seen.assignment, reading.reader, claim)?;
-    Ok((bound, seen.view.leader_epoch))
+    let bound = fetch::validate_fetch(&snapshot.view, &snapshot.assignment, params.reader, expected)?;
+    Ok((bound, snapshot.view.leader_epoch))
 }
 
 /// What is said of a partition whatever comes of the read. The watermark is older than the records, never newer (F-9).
-fn unread(hosted: &Arc<Hosted>, looked: Looked, leader_epoch: LeaderEpoch) -> Read {
-    let bounds = hosted.log.bounds();
-    Read {
-        hosted: Arc::clone(hosted),
-        looked,
+fn empty_read(
+    handle: &Arc<PartitionHandle>,
+    wake_counts: WakeCounts,
+    leader_epoch: LeaderEpoch,
+) -> PartitionRead {
+    let bounds = handle.log.bounds();
+    PartitionRead {
+        handle: Arc::clone(handle),
+        wake_counts,
         leader_epoch,
-        watermark: HighWatermark(bounds.high_watermark),
+        high_watermark: HighWatermark(bounds.high_watermark),
         last_stable: bounds.last_stable,
         log_start: LogStart(bounds.log_start),
         log_end: LogEnd(bounds.log_end),
         slice: None,
         diverging: None,
-        preferred: None,
+        preferred_read_replica: None,
         aborted: None,
     }
 }
 
-fn aborted(
-    hosted: &Hosted,
+fn aborted_transactions(
+    handle: &PartitionHandle,
     from: Offset,
     upto: Offset,
     slice: Option<&FileSlice>,
-) -> Result<Vec<AbortedTransaction>, Failure> {
+) -> Result<Vec<AbortedTransaction>, PartitionFetchError> {
     let Some(slice) = slice else {
         return Ok(Vec::new());
     };
-    let found = hosted.log.aborted_in_slice(slice, from, upto);
-    found.map_err(|fault| Failure::plain(errors::of_fault(&fault)))
+    let found = handle.log.aborted_in_slice(slice, from, upto);
+    found.map_err(|fault| PartitionFetchError::new(errors::code_for_fault(&fault)))
 }
 
 /// Where an epoch ended in this log (L-51).
-pub fn epoch_end(hosted: &Hosted, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
-    match hosted.log.end_offset_for_epoch(epoch) {
+pub fn epoch_end(handle: &PartitionHandle, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
+    match handle.log.end_offset_for_epoch(epoch) {
         partition_log::EpochEnd::Undefined => None,
         partition_log::EpochEnd::At { epoch, end } => Some(EpochEndOffset { epoch, end }),
     }
 }
 
 /// Tells the lane that a follower fetched (F-29).
-pub(super) fn report(
-    call: &Call,
-    reading: &Reading,
+pub(super) fn report_follower_fetch(
+    ctx: &RequestContext,
+    params: &FetchParams,
     follower: BrokerId,
     epoch: Option<BrokerEpoch>,
-    wanted: &PartitionFetchParams,
-    read: &Read,
+    requested: &PartitionFetchParams,
+    read: &PartitionRead,
 ) {
     let fetch = FollowerFetch {
         leader_epoch: read.leader_epoch,
         broker_epoch: epoch,
-        fetch_offset: LogEnd(wanted.offset),
-        log_start: wanted.log_start.unwrap_or(read.log_start),
+        fetch_offset: LogEnd(requested.offset),
+        log_start: requested.log_start.unwrap_or(read.log_start),
         leader_end: read.log_end,
-        at: call.node.now(),
+        at: ctx.node.now(),
     };
-    if let Nearby::Follower(_) = reading.nearby {
-        read.hosted.followers.lock().on_follower_fetch(follower, fetch);
+    if let RackRole::Follower(_) = params.rack_role {
+        read.handle.followers.lock().on_follower_fetch(follower, fetch);
     }
-    let partition = read.hosted.id;
-    read.hosted.lane.bring(Event::FollowerFetched {
+    let partition = read.handle.id;
+    read.handle.lane.send_or_run_inline(Event::FollowerFetched {
         partition,
         follower,
         fetch,

@@ -16,13 +16,13 @@ use wire::messages::list_offsets::{
 };
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
-use crate::storage::hosted::{Hosted, Seen};
+use crate::storage::hosted::{PartitionHandle, ReplicaSnapshot};
 
-const CONSUMER: i32 = -1;
+const CONSUMER_REPLICA_ID: i32 = -1;
 /// Tools may ask a follower.
-const DEBUGGER: i32 = -2;
+const DEBUGGING_REPLICA_ID: i32 = -2;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -32,11 +32,11 @@ const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 /// First version that knows OFFSET_NOT_AVAILABLE.
-const WITH_NOT_AVAILABLE: i16 = 5;
+const OFFSET_NOT_AVAILABLE_MIN_VERSION: i16 = 5;
 
 /// What is asked of one partition.
 #[derive(Clone, Copy)]
-struct Asked {
+struct OffsetQuery {
     replica: i32,
     read_committed: IsReadCommitted,
     version: i16,
@@ -50,57 +50,59 @@ enum IsReadCommitted {
 }
 
 /// Answers the request.
-pub async fn answer(call: Call, request: ListOffsetsRequest) -> ListOffsetsResponse {
-    let looks_up =
+pub async fn handle(ctx: RequestContext, request: ListOffsetsRequest) -> ListOffsetsResponse {
+    let needs_lookup =
         |partition: &ListOffsetsPartition| 0 <= partition.timestamp || partition.timestamp == MAX_TIMESTAMP;
     if !request
         .topics
         .iter()
         .flat_map(|topic| &topic.partitions)
-        .any(looks_up)
+        .any(needs_lookup)
     {
-        return all(&call, &request);
+        return list_offsets(&ctx, &request);
     }
-    let kept = call.clone();
-    let again = request.clone();
-    let found = tokio::task::spawn_blocking(move || all(&call, &request)).await;
-    found.unwrap_or_else(|_| refusal(&kept, &again, errors::CRASHED))
+    let saved = ctx.clone();
+    let request_copy = request.clone();
+    let found = tokio::task::spawn_blocking(move || list_offsets(&ctx, &request)).await;
+    found.unwrap_or_else(|_| error_response(&saved, &request_copy, errors::HANDLER_PANICKED))
 }
 
-fn all(call: &Call, request: &ListOffsetsRequest) -> ListOffsetsResponse {
+fn list_offsets(ctx: &RequestContext, request: &ListOffsetsRequest) -> ListOffsetsResponse {
     if !(0..=1).contains(&request.isolation_level) {
-        return refusal(call, request, errors::UNKNOWN_ISOLATION);
+        return error_response(ctx, request, errors::UNKNOWN_ISOLATION);
     }
-    if 0 <= request.replica_id && !call.is_broker(BrokerId(request.replica_id)) {
-        return refusal(call, request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+    if 0 <= request.replica_id && !ctx.authorize_as_broker(BrokerId(request.replica_id)) {
+        return error_response(ctx, request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let mut times: BTreeMap<(&str, i32), usize> = BTreeMap::new();
+    let mut counts: BTreeMap<(&str, i32), usize> = BTreeMap::new();
     for topic in &request.topics {
         for partition in &topic.partitions {
-            *times.entry((&topic.name, partition.partition_index)).or_default() += 1;
+            *counts
+                .entry((&topic.name, partition.partition_index))
+                .or_default() += 1;
         }
     }
-    let mut duplicates_told = BTreeSet::new();
-    let is_open = |name: &str| {
+    let mut reported_duplicates = BTreeSet::new();
+    let is_authorized = |name: &str| {
         // Whoever may ask as a replica may ask for every topic.
-        0 <= request.replica_id || call.may(Operation::Describe, ResourceType::Topic, name)
+        0 <= request.replica_id || ctx.authorize(Operation::Describe, ResourceType::Topic, name)
     };
     let topics = request
         .topics
         .iter()
         .map(|topic| {
-            if !is_open(&topic.name) {
-                return refused(topic, ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+            if !is_authorized(&topic.name) {
+                return topic_error(topic, ErrorCode::TOPIC_AUTHORIZATION_FAILED);
             }
             let partitions = topic.partitions.iter().filter_map(|partition| {
                 let key = (topic.name.as_str(), partition.partition_index);
-                if 1 < times[&key] {
+                if 1 < counts[&key] {
                     // Once for each partition that stands there twice (L-47).
-                    return duplicates_told
+                    return reported_duplicates
                         .insert(key)
-                        .then(|| failed(partition.partition_index, ErrorCode::INVALID_REQUEST));
+                        .then(|| error_result(partition.partition_index, ErrorCode::INVALID_REQUEST));
                 }
-                Some(one(call, request, &topic.name, partition))
+                Some(handle_one(ctx, request, &topic.name, partition))
             });
             ListOffsetsTopicResponse {
                 name: topic.name.clone(),
@@ -115,114 +117,122 @@ fn all(call: &Call, request: &ListOffsetsRequest) -> ListOffsetsResponse {
     }
 }
 
-fn one(
-    call: &Call,
+fn handle_one(
+    ctx: &RequestContext,
     request: &ListOffsetsRequest,
     topic: &str,
     partition: &ListOffsetsPartition,
 ) -> ListOffsetsPartitionResponse {
-    let asked = Asked {
+    let query = OffsetQuery {
         replica: request.replica_id,
         read_committed: if request.isolation_level == 1 {
             IsReadCommitted::Yes
         } else {
             IsReadCommitted::No
         },
-        version: call.version.0,
+        version: ctx.version.0,
         timestamp: partition.timestamp,
     };
-    match find(call, asked, topic, partition) {
+    match find(ctx, query, topic, partition) {
         Ok(found) => ListOffsetsPartitionResponse {
             partition_index: partition.partition_index,
             ..found
         },
-        Err(code) => failed(partition.partition_index, code),
+        Err(code) => error_result(partition.partition_index, code),
     }
 }
 
 fn find(
-    call: &Call,
-    asked: Asked,
+    ctx: &RequestContext,
+    query: OffsetQuery,
     topic: &str,
     partition: &ListOffsetsPartition,
 ) -> Result<ListOffsetsPartitionResponse, ErrorCode> {
-    let topic = call
+    let topic = ctx
         .image
         .topic_by_name(topic)
         .ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
-    let state = partitions::numbered(topic, partition.partition_index)
+    let state = partitions::by_index(topic, partition.partition_index)
         .ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     let id = PartitionId {
         topic: topic.id,
         index: PartitionIndex(partition.partition_index),
     };
-    let hosted = call
+    let handle = ctx
         .node
         .partitions
-        .find(id, state, call.node.id)
-        .map_err(errors::of_absence)?;
-    let seen = hosted.seen.load_full();
-    admit(&seen, partition.current_leader_epoch, asked)?;
-    offset(&hosted, &seen, asked)
+        .find(id, state, ctx.node.id)
+        .map_err(errors::code_for_unavailable)?;
+    let snapshot = handle.snapshot.load_full();
+    check_leader(&snapshot, partition.current_leader_epoch, query)?;
+    lookup_offset(&handle, &snapshot, query)
 }
 
 /// The epoch, then who may answer (F-3, L-50). −1 is no claim; anything else below 0 is an epoch that is over.
-fn admit(seen: &Seen, given: i32, asked: Asked) -> Result<(), ErrorCode> {
-    if seen.view.serving == ServingState::Offline {
+fn check_leader(snapshot: &ReplicaSnapshot, provided: i32, query: OffsetQuery) -> Result<(), ErrorCode> {
+    if snapshot.view.serving == ServingState::Offline {
         return Err(ErrorCode::KAFKA_STORAGE_ERROR);
     }
     let hint = LeaderHint {
-        leader: seen.view.leader,
-        epoch: seen.view.leader_epoch,
+        leader: snapshot.view.leader,
+        epoch: snapshot.view.leader_epoch,
     };
-    fetch::check_leader_epoch((given != -1).then_some(LeaderEpoch(given)), hint)
-        .map_err(|refusal| errors::of_fetch(&refusal))?;
-    let leads = matches!(seen.view.serving, ServingState::Leader { .. });
-    if !leads && asked.replica != DEBUGGER {
+    fetch::check_leader_epoch((provided != -1).then_some(LeaderEpoch(provided)), hint)
+        .map_err(|refusal| errors::code_for_fetch(&refusal))?;
+    let leads = matches!(snapshot.view.serving, ServingState::Leader { .. });
+    if !leads && query.replica != DEBUGGING_REPLICA_ID {
         return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
     }
     Ok(())
 }
 
-fn offset(hosted: &Hosted, seen: &Seen, asked: Asked) -> Result<ListOffsetsPartitionResponse, ErrorCode> {
-    let bounds = hosted.log.bounds();
-    let last_fetchable = match (asked.replica, asked.read_committed) {
-        (CONSUMER, IsReadCommitted::Yes) => bounds.last_stable,
-        (CONSUMER, IsReadCommitted::No) => bounds.high_watermark,
+fn lookup_offset(
+    handle: &PartitionHandle,
+    snapshot: &ReplicaSnapshot,
+    query: OffsetQuery,
+) -> Result<ListOffsetsPartitionResponse, ErrorCode> {
+    let bounds = handle.log.bounds();
+    let last_fetchable = match (query.replica, query.read_committed) {
+        (CONSUMER_REPLICA_ID, IsReadCommitted::Yes) => bounds.last_stable,
+        (CONSUMER_REPLICA_ID, IsReadCommitted::No) => bounds.high_watermark,
         _ => bounds.log_end,
     };
     // Until the watermark has reached the leadership's start, nobody knows where the committed log ends (L-49).
-    let not_settled = match seen.view.serving {
+    let hwm_lagging = match snapshot.view.serving {
         ServingState::Leader { epoch_start, .. } => {
-            asked.replica == CONSUMER && bounds.high_watermark < epoch_start.0
+            query.replica == CONSUMER_REPLICA_ID && bounds.high_watermark < epoch_start.0
         }
         _ => false,
     };
-    let not_available = if asked.version < WITH_NOT_AVAILABLE {
+    let not_available = if query.version < OFFSET_NOT_AVAILABLE_MIN_VERSION {
         ErrorCode::LEADER_NOT_AVAILABLE
     } else {
         ErrorCode::OFFSET_NOT_AVAILABLE
     };
-    let start = || answered(bounds.log_start, -1, epoch_at_start(hosted, bounds.log_start));
-    match asked.timestamp {
-        LATEST if not_settled => Err(not_available),
-        LATEST => Ok(answered(last_fetchable, -1, Some(seen.view.leader_epoch.0))),
+    let start = || offset_result(bounds.log_start, -1, epoch_at_start(handle, bounds.log_start));
+    match query.timestamp {
+        LATEST if hwm_lagging => Err(not_available),
+        LATEST => Ok(offset_result(
+            last_fetchable,
+            -1,
+            Some(snapshot.view.leader_epoch.0),
+        )),
         EARLIEST => Ok(start()),
-        EARLIEST_LOCAL if 8 <= asked.version => Ok(start()),
-        LATEST_TIERED if 9 <= asked.version => Ok(ListOffsetsPartitionResponse::default()),
-        EARLIEST_PENDING_UPLOAD if 11 <= asked.version => Ok(ListOffsetsPartitionResponse::default()),
-        MAX_TIMESTAMP if 7 <= asked.version => {
-            let found = hosted
+        EARLIEST_LOCAL if 8 <= query.version => Ok(start()),
+        LATEST_TIERED if 9 <= query.version => Ok(ListOffsetsPartitionResponse::default()),
+        EARLIEST_PENDING_UPLOAD if 11 <= query.version => Ok(ListOffsetsPartitionResponse::default()),
+        MAX_TIMESTAMP if 7 <= query.version => {
+            let found = handle
                 .log
                 .max_timestamp(last_fetchable)
-                .map_err(|fault| errors::of_fault(&fault))?;
-            by_time(found, not_settled, not_available)
+                .map_err(|fault| errors::code_for_fault(&fault))?;
+            timestamp_result(found, hwm_lagging, not_available)
         }
         timestamp if 0 <= timestamp => {
-            let found = hosted.log.offset_for_timestamp(timestamp, last_fetchable);
-            by_time(
-                found.map_err(|fault| errors::of_fault(&fault))?,
-                not_settled,
+            let found = handle.log.offset_for_timestamp(timestamp, last_fetchable);
+            timestamp_result(
+                found.map_err(|fault| errors::code_for_fault(&fault))?,
+                hwm_lagging,
                 not_available,
             )
         }
@@ -230,32 +240,32 @@ fn offset(hosted: &Hosted, seen: &Seen, asked: Asked) -> Result<ListOffsetsParti
     }
 }
 
-fn by_time(
+fn timestamp_result(
     found: Option<TimestampedOffset>,
-    not_settled: bool,
+    hwm_lagging: bool,
     not_available: ErrorCode,
 ) -> Result<ListOffsetsPartitionResponse, ErrorCode> {
     match found {
-        Some(found) => Ok(answered(
+        Some(found) => Ok(offset_result(
             found.offset,
             found.timestamp,
             found.leader_epoch.map(|epoch| epoch.0),
         )),
-        None if not_settled => Err(not_available),
+        None if hwm_lagging => Err(not_available),
         None => Ok(ListOffsetsPartitionResponse::default()),
     }
 }
 
 /// The epoch of the first record, if the history reaches that far.
-fn epoch_at_start(hosted: &Hosted, log_start: Offset) -> Option<i32> {
-    hosted
+fn epoch_at_start(handle: &PartitionHandle, log_start: Offset) -> Option<i32> {
+    handle
         .log
         .epochs()
         .epoch_for_offset(log_start)
         .map(|epoch| epoch.0)
 }
 
-fn answered(offset: Offset, timestamp: i64, epoch: Option<i32>) -> ListOffsetsPartitionResponse {
+fn offset_result(offset: Offset, timestamp: i64, epoch: Option<i32>) -> ListOffsetsPartitionResponse {
     ListOffsetsPartitionResponse {
         timestamp,
         offset: offset.0,
@@ -264,7 +274,7 @@ fn answered(offset: Offset, timestamp: i64, epoch: Option<i32>) -> ListOffsetsPa
     }
 }
 
-fn failed(partition_index: i32, error_code: ErrorCode) -> ListOffsetsPartitionResponse {
+fn error_result(partition_index: i32, error_code: ErrorCode) -> ListOffsetsPartitionResponse {
     ListOffsetsPartitionResponse {
         partition_index,
         error_code,
@@ -272,25 +282,29 @@ fn failed(partition_index: i32, error_code: ErrorCode) -> ListOffsetsPartitionRe
     }
 }
 
-fn refused(topic: &ListOffsetsTopic, code: ErrorCode) -> ListOffsetsTopicResponse {
+fn topic_error(topic: &ListOffsetsTopic, code: ErrorCode) -> ListOffsetsTopicResponse {
     let partitions = topic.partitions.iter();
     ListOffsetsTopicResponse {
         name: topic.name.clone(),
         partitions: partitions
-            .map(|partition| failed(partition.partition_index, code))
+            .map(|partition| error_result(partition.partition_index, code))
             .collect(),
     }
 }
 
-fn refusal(_: &Call, request: &ListOffsetsRequest, code: ErrorCode) -> ListOffsetsResponse {
+fn error_response(_: &RequestContext, request: &ListOffsetsRequest, code: ErrorCode) -> ListOffsetsResponse {
     ListOffsetsResponse {
-        topics: request.topics.iter().map(|topic| refused(topic, code)).collect(),
+        topics: request
+            .topics
+            .iter()
+            .map(|topic| topic_error(topic, code))
+            .collect(),
         ..Default::default()
     }
 }
 
-impl Refusable for ListOffsetsRequest {
-    fn refused(&self, call: &Call, code: ErrorCode) -> Option<ListOffsetsResponse> {
-        Some(refusal(call, self, code))
+impl ErrorResponse for ListOffsetsRequest {
+    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<ListOffsetsResponse> {
+        Some(error_response(ctx, self, code))
     }
 }

@@ -14,26 +14,28 @@ use wire::messages::offset_for_leader_epoch::{
 
 use super::fetch_read::epoch_end;
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
 
 /// Answers the request; a partition that stands there twice is answered twice.
-pub fn answer(call: &Call, request: &OffsetForLeaderEpochRequest) -> OffsetForLeaderEpochResponse {
-    let is_all_open = call.might_on_cluster(Operation::ClusterAction);
+pub fn handle(ctx: &RequestContext, request: &OffsetForLeaderEpochRequest) -> OffsetForLeaderEpochResponse {
+    let is_cluster_authorized = ctx.authorize_cluster_quietly(Operation::ClusterAction);
     let topics = request
         .topics
         .iter()
         .map(|topic| {
-            if !is_all_open && !call.may(Operation::Describe, ResourceType::Topic, &topic.topic) {
-                return refused(topic, ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+            if !is_cluster_authorized
+                && !ctx.authorize(Operation::Describe, ResourceType::Topic, &topic.topic)
+            {
+                return topic_error(topic, ErrorCode::TOPIC_AUTHORIZATION_FAILED);
             }
-            let answered = |partition: &OffsetForLeaderPartition| {
-                let found = find(call, &topic.topic, partition);
-                found.unwrap_or_else(|code| failed(partition.partition, code))
+            let to_result = |partition: &OffsetForLeaderPartition| {
+                let found = find(ctx, &topic.topic, partition);
+                found.unwrap_or_else(|code| error_result(partition.partition, code))
             };
             OffsetForLeaderTopicResult {
                 topic: topic.topic.clone(),
-                partitions: topic.partitions.iter().map(answered).collect(),
+                partitions: topic.partitions.iter().map(to_result).collect(),
             }
         })
         .collect();
@@ -43,39 +45,43 @@ pub fn answer(call: &Call, request: &OffsetForLeaderEpochRequest) -> OffsetForLe
     }
 }
 
-fn find(call: &Call, topic: &str, partition: &OffsetForLeaderPartition) -> Result<EpochEndOffset, ErrorCode> {
-    let topic = call
+fn find(
+    ctx: &RequestContext,
+    topic: &str,
+    partition: &OffsetForLeaderPartition,
+) -> Result<EpochEndOffset, ErrorCode> {
+    let topic = ctx
         .image
         .topic_by_name(topic)
         .ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     let state =
-        partitions::numbered(topic, partition.partition).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
+        partitions::by_index(topic, partition.partition).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     let id = PartitionId {
         topic: topic.id,
         index: PartitionIndex(partition.partition),
     };
-    let hosted = call
+    let handle = ctx
         .node
         .partitions
-        .find(id, state, call.node.id)
-        .map_err(errors::of_absence)?;
-    let seen = hosted.seen.load();
-    if seen.view.serving == ServingState::Offline {
+        .find(id, state, ctx.node.id)
+        .map_err(errors::code_for_unavailable)?;
+    let snapshot = handle.snapshot.load();
+    if snapshot.view.serving == ServingState::Offline {
         return Err(ErrorCode::KAFKA_STORAGE_ERROR);
     }
     let hint = LeaderHint {
-        leader: seen.view.leader,
-        epoch: seen.view.leader_epoch,
+        leader: snapshot.view.leader,
+        epoch: snapshot.view.leader_epoch,
     };
     let claimed =
         (partition.current_leader_epoch != -1).then_some(LeaderEpoch(partition.current_leader_epoch));
-    fetch::check_leader_epoch(claimed, hint).map_err(|refusal| errors::of_fetch(&refusal))?;
-    if !matches!(seen.view.serving, ServingState::Leader { .. }) {
+    fetch::check_leader_epoch(claimed, hint).map_err(|refusal| errors::code_for_fetch(&refusal))?;
+    if !matches!(snapshot.view.serving, ServingState::Leader { .. }) {
         return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
     }
     // −1 is no epoch, and has no end; what is below counts as older than all (L-51).
-    let asked = (partition.leader_epoch != -1).then_some(LeaderEpoch(partition.leader_epoch));
-    let end = asked.and_then(|epoch| epoch_end(&hosted, epoch));
+    let requested = (partition.leader_epoch != -1).then_some(LeaderEpoch(partition.leader_epoch));
+    let end = requested.and_then(|epoch| epoch_end(&handle, epoch));
     Ok(EpochEndOffset {
         partition: partition.partition,
         leader_epoch: end.map_or(-1, |end| end.epoch.0),
@@ -84,17 +90,17 @@ fn find(call: &Call, topic: &str, partition: &OffsetForLeaderPartition) -> Resul
     })
 }
 
-fn refused(topic: &OffsetForLeaderTopic, code: ErrorCode) -> OffsetForLeaderTopicResult {
+fn topic_error(topic: &OffsetForLeaderTopic, code: ErrorCode) -> OffsetForLeaderTopicResult {
     let partitions = topic.partitions.iter();
     OffsetForLeaderTopicResult {
         topic: topic.topic.clone(),
         partitions: partitions
-            .map(|partition| failed(partition.partition, code))
+            .map(|partition| error_result(partition.partition, code))
             .collect(),
     }
 }
 
-fn failed(partition: i32, error_code: ErrorCode) -> EpochEndOffset {
+fn error_result(partition: i32, error_code: ErrorCode) -> EpochEndOffset {
     EpochEndOffset {
         partition,
         error_code,
@@ -102,10 +108,10 @@ fn failed(partition: i32, error_code: ErrorCode) -> EpochEndOffset {
     }
 }
 
-impl Refusable for OffsetForLeaderEpochRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<OffsetForLeaderEpochResponse> {
+impl ErrorResponse for OffsetForLeaderEpochRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<OffsetForLeaderEpochResponse> {
         Some(OffsetForLeaderEpochResponse {
-            topics: self.topics.iter().map(|topic| refused(topic, code)).collect(),
+            topics: self.topics.iter().map(|topic| topic_error(topic, code)).collect(),
             ..Default::default()
         })
     }

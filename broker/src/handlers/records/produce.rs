@@ -24,132 +24,134 @@ use wire::messages::produce::{
 use wire::{ErrorCode, Records, RequestHeader};
 
 use super::produce_guards;
-use crate::errors::{self, LogStartShown, ProduceError};
-use crate::handlers::answer::{Answer, Begun, Later, Step, metered};
-use crate::handlers::call::{Call, Refusable};
+use crate::errors::{self, LogStartVisibility, ProduceError};
+use crate::handlers::answer::{HandlerResult, HandlerState, HandlerStep, PendingStep, respond_throttled};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
 use crate::handlers::topic_names;
-use crate::metrics::Appending;
-use crate::storage::event::{Event, Wish};
-use crate::storage::hosted::NotHere;
-use crate::storage::ticket::{PartState, Ticket};
+use crate::metrics::AppendTimings;
+use crate::storage::event::{AppendOptions, Event};
+use crate::storage::hosted::PartitionUnavailable;
+use crate::storage::ticket::{AppendState, DelayedProduce};
 
 /// First version that names topics by id.
-const WITH_IDS: i16 = 13;
+const TOPIC_IDS_MIN_VERSION: i16 = 13;
 /// First version whose clients can read zstd.
-const WITH_ZSTD: i16 = 7;
+const ZSTD_MIN_VERSION: i16 = 7;
 /// First version that carries leader hints.
-const WITH_HINTS: i16 = 10;
+const LEADER_HINTS_MIN_VERSION: i16 = 10;
 
 /// One partition of the answer.
-enum Part {
+enum PartitionStatus {
     /// Refused before its log was asked.
-    Refused(ProduceError, Option<(Option<BrokerId>, LeaderEpoch)>),
+    Rejected(ProduceError, Option<(Option<BrokerId>, LeaderEpoch)>),
     /// At work under this place of the ticket.
-    AtWork(usize),
+    InFlight(usize),
 }
 
 /// The partitions of a topic, each with its number and the header of its batch.
-type Parts = Vec<(i32, Part, Option<BatchHeader>)>;
+type PartitionStatuses = Vec<(i32, PartitionStatus, Option<BatchHeader>)>;
 
 /// What becomes of a request.
-struct Sorted {
+struct ValidatedProduce {
     /// By topic, then partition, in the order in which they were first named; each partition once (F-42).
-    topics: Vec<(TopicProduceData, Parts)>,
-    ticket: Arc<Ticket>,
+    topics: Vec<(TopicProduceData, PartitionStatuses)>,
+    delayed_produce: Arc<DelayedProduce>,
     /// Nothing where the request has a number that means none.
     acks: Option<Acks>,
     /// How long it waits for replicas.
-    time: Duration,
+    timeout: Duration,
     /// The places of the ticket that are not appended for their transaction's sake.
-    unguarded: BTreeMap<usize, ErrorCode>,
+    verification_errors: BTreeMap<usize, ErrorCode>,
     /// When its batches went to their lanes.
-    dispatched: Moment,
+    dispatched_at: Moment,
 }
 
 /// Starts a request: its batches are in their logs, or on their way to their lanes, when this returns.
-pub fn begin(call: Call, header: RequestHeader, request: ProduceRequest) -> Begun {
+pub fn start(ctx: RequestContext, header: RequestHeader, request: ProduceRequest) -> HandlerState {
     let is_transactional = is_transactional(&request);
-    if is_transactional && !may_write_transactions(&call, &request) {
-        return refuse_all(
-            &call,
+    if is_transactional && !authorize_transactional(&ctx, &request) {
+        return reject_all(
+            &ctx,
             &header,
             &request,
             ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
         );
     }
-    let held = held_until(&call, &request, call.node.now());
-    if held.is_some() || is_transactional {
-        return begin_later(call, header, request, held);
+    let deadline = hold_deadline(&ctx, &request, ctx.node.now());
+    if deadline.is_some() || is_transactional {
+        return start_deferred(ctx, header, request, deadline);
     }
-    let (mut sorted, work) = sort(&call, &request);
-    dispatch(&call, &mut sorted, work, std::iter::repeat(Ok(None)));
-    if sorted.ticket.is_decided() {
-        return Begun::Ended(answer(&call, &header, sorted));
+    let (mut validated, batches) = validate_partitions(&ctx, &request);
+    dispatch(&ctx, &mut validated, batches, std::iter::repeat(Ok(None)));
+    if validated.delayed_produce.is_complete() {
+        return HandlerState::Completed(build_response(&ctx, &header, validated));
     }
-    let ticket = Arc::clone(&sorted.ticket);
-    let ended: Later<Step> = Box::pin(finish(call, header, sorted).map(Step::Ended));
-    if ticket.is_appended() {
-        return Begun::Appended(ended);
+    let delayed = Arc::clone(&validated.delayed_produce);
+    let ended: PendingStep<HandlerStep> =
+        Box::pin(finish(ctx, header, validated).map(HandlerStep::Completed));
+    if delayed.is_appended() {
+        return HandlerState::Appended(ended);
     }
-    let appended: Later<Step> = Box::pin(async move { ticket.appended().await }.map(|()| Step::Appended));
-    Begun::AtWork(smallvec![appended, ended])
+    let appended: PendingStep<HandlerStep> =
+        Box::pin(async move { delayed.appended().await }.map(|()| HandlerStep::Appended));
+    HandlerState::InFlight(smallvec![appended, ended])
 }
 
 /// Starts a request that has to wait before it appends: for the news of a move, or for its transaction's coordinator. Nothing
 /// behind it on its connection is started meanwhile.
-fn begin_later(
-    mut call: Call,
+fn start_deferred(
+    mut ctx: RequestContext,
     header: RequestHeader,
     request: ProduceRequest,
-    held: Option<Moment>,
-) -> Begun {
-    let (dispatched, ticket) = oneshot::channel::<Arc<Ticket>>();
+    deadline: Option<Moment>,
+) -> HandlerState {
+    let (dispatched, delayed) = oneshot::channel::<Arc<DelayedProduce>>();
     let appended = async move {
-        if let Ok(ticket) = ticket.await {
-            ticket.appended().await;
+        if let Ok(delayed) = delayed.await {
+            delayed.appended().await;
         }
-        Step::Appended
+        HandlerStep::Appended
     };
     let ended = async move {
-        if let Some(until) = held {
-            call = hold(call, &request, until).await;
+        if let Some(until) = deadline {
+            ctx = wait_for_leadership(ctx, &request, until).await;
         }
-        let (mut sorted, work) = sort(&call, &request);
+        let (mut validated, batches) = validate_partitions(&ctx, &request);
         let id = request.transactional_id.as_deref().unwrap_or_default();
-        let guards = produce_guards::guards(&call, id, &work).await;
-        dispatch(&call, &mut sorted, work, guards.into_iter());
+        let guards = produce_guards::verify_batches(&ctx, id, &batches).await;
+        dispatch(&ctx, &mut validated, batches, guards.into_iter());
         // The connection may have ended.
-        let _ = dispatched.send(Arc::clone(&sorted.ticket));
-        Step::Ended(finish(call, header, sorted).await)
+        let _ = dispatched.send(Arc::clone(&validated.delayed_produce));
+        HandlerStep::Completed(finish(ctx, header, validated).await)
     };
-    Begun::AtWork(smallvec![
-        Box::pin(appended) as Later<Step>,
-        Box::pin(ended) as Later<Step>
+    HandlerState::InFlight(smallvec![
+        Box::pin(appended) as PendingStep<HandlerStep>,
+        Box::pin(ended) as PendingStep<HandlerStep>
     ])
 }
 
 /// Until when the request waits for the news of a move to this broker, if it is for a partition that could have moved
 /// here.
-fn held_until(call: &Call, request: &ProduceRequest, arrived: Moment) -> Option<Moment> {
-    let now = call.node.now();
+fn hold_deadline(ctx: &RequestContext, request: &ProduceRequest, arrived: Moment) -> Option<Moment> {
+    let now = ctx.node.now();
     let ids = request.topic_data.iter().flat_map(|topic| {
-        let known = known_topic(call, topic);
+        let found = resolve_topic(ctx, topic);
         let of_topic = move |partition: &PartitionProduceData| {
-            known.map(|known| PartitionId {
-                topic: known.id,
+            found.map(|found| PartitionId {
+                topic: found.id,
                 index: PartitionIndex(partition.index),
             })
         };
         topic.partition_data.iter().filter_map(of_topic)
     });
     ids.filter_map(|id| {
-        let led = call
+        let led = ctx
             .node
             .partitions
             .get(id)
-            .and_then(|hosted| hosted.seen.load().led);
-        match hints::route_produce(&call.image, id, call.node.id, led, arrived, now) {
+            .and_then(|handle| handle.snapshot.load().last_leader_epoch);
+        match hints::route_produce(&ctx.image, id, ctx.node.id, led, arrived, now) {
             ProduceRouting::Delay { until } => Some(until),
             ProduceRouting::Reject(_) | ProduceRouting::UnknownPartition | ProduceRouting::Accept => None,
         }
@@ -158,62 +160,68 @@ fn held_until(call: &Call, request: &ProduceRequest, arrived: Moment) -> Option<
 }
 
 /// Waits for newer images until the request need not be held any longer.
-async fn hold(mut call: Call, request: &ProduceRequest, until: Moment) -> Call {
-    let arrived = call.node.now();
-    while held_until(&call, request, arrived).is_some() {
-        let pause = until.since(call.node.now());
-        if tokio::time::timeout(pause, call.node.next_image(call.image.next_offset))
+async fn wait_for_leadership(
+    mut ctx: RequestContext,
+    request: &ProduceRequest,
+    until: Moment,
+) -> RequestContext {
+    let arrived = ctx.node.now();
+    while hold_deadline(&ctx, request, arrived).is_some() {
+        let pause = until.since(ctx.node.now());
+        if tokio::time::timeout(pause, ctx.node.wait_for_next_image(ctx.image.next_offset))
             .await
             .is_err()
         {
             break;
         }
-        call = call.renewed();
+        ctx = ctx.with_latest_image();
     }
-    call
+    ctx
 }
 
 /// Sends every batch that may be appended to its lane, each with the next guard.
 fn dispatch(
-    call: &Call,
-    sorted: &mut Sorted,
-    work: Work,
+    ctx: &RequestContext,
+    validated: &mut ValidatedProduce,
+    batches: PendingBatches,
     guards: impl Iterator<Item = Result<Option<VerificationGuard>, ErrorCode>>,
 ) {
-    sorted.dispatched = call.node.clock.now();
-    for (place, ((partition, batch), guard)) in work.into_iter().zip(guards).enumerate() {
-        match (call.node.partitions.get(partition), sorted.acks, guard) {
-            (Some(hosted), Some(acks), Ok(guard)) => hosted.lane.bring(Event::Append {
+    validated.dispatched_at = ctx.node.clock.now();
+    for (slot, ((partition, batch), guard)) in batches.into_iter().zip(guards).enumerate() {
+        match (ctx.node.partitions.get(partition), validated.acks, guard) {
+            (Some(handle), Some(acks), Ok(guard)) => handle.lane.send_or_run_inline(Event::Append {
                 partition,
                 batch,
-                wish: Wish {
+                options: AppendOptions {
                     acks,
                     origin: AppendOrigin::Client,
-                    under: None,
+                    leader_epoch: None,
                     transaction: guard.map(TxnAppend::Records),
                 },
-                ticket: (Arc::clone(&sorted.ticket), place),
+                delayed_produce: (Arc::clone(&validated.delayed_produce), slot),
             }),
             (.., guard) => {
-                sorted.unguarded.extend(guard.err().map(|code| (place, code)));
-                sorted.ticket.report(place, PartState::Gone);
+                validated
+                    .verification_errors
+                    .extend(guard.err().map(|code| (slot, code)));
+                validated.delayed_produce.report(slot, AppendState::Gone);
             }
         }
     }
-    if sorted.ticket.is_appended() {
+    if validated.delayed_produce.is_appended() {
         // No batch stood in a queue: all of this time was the appending.
-        sorted
-            .ticket
-            .wrote_for(call.node.clock.now().since(sorted.dispatched));
+        validated
+            .delayed_produce
+            .add_write_time(ctx.node.clock.now().since(validated.dispatched_at));
     }
 }
 
 /// The topic that a request names.
-fn known_topic<'a>(call: &'a Call, topic: &TopicProduceData) -> Option<&'a Arc<Topic>> {
-    if WITH_IDS <= call.version.0 {
-        call.image.topics.get(&ids::TopicId(topic.topic_id))
+fn resolve_topic<'a>(ctx: &'a RequestContext, topic: &TopicProduceData) -> Option<&'a Arc<Topic>> {
+    if TOPIC_IDS_MIN_VERSION <= ctx.version.0 {
+        ctx.image.topics.get(&ids::TopicId(topic.topic_id))
     } else {
-        call.image.topic_by_name(&topic.name)
+        ctx.image.topic_by_name(&topic.name)
     }
 }
 
@@ -227,67 +235,70 @@ fn is_transactional(request: &ProduceRequest) -> bool {
 }
 
 /// a transactional batch needs a transactional id, and the right to write with it.
-fn may_write_transactions(call: &Call, request: &ProduceRequest) -> bool {
+fn authorize_transactional(ctx: &RequestContext, request: &ProduceRequest) -> bool {
     let id = request.transactional_id.as_deref();
-    id.is_some_and(|id| call.may(Operation::Write, ResourceType::TransactionalId, id))
+    id.is_some_and(|id| ctx.authorize(Operation::Write, ResourceType::TransactionalId, id))
 }
 
 /// Whether the client may write to the topic. Of one that has an id and is not known there is nothing to ask.
-fn may_write(call: &Call, topic: &TopicProduceData) -> bool {
-    let name = match known_topic(call, topic) {
-        Some(known) => &known.name,
-        None if WITH_IDS <= call.version.0 => return true,
+fn authorize_write(ctx: &RequestContext, topic: &TopicProduceData) -> bool {
+    let name = match resolve_topic(ctx, topic) {
+        Some(found) => &found.name,
+        None if TOPIC_IDS_MIN_VERSION <= ctx.version.0 => return true,
         None => &topic.name,
     };
-    call.may_with_topic(Operation::Write, name)
+    ctx.authorize_topic(Operation::Write, name)
 }
 
-type Work = Vec<(PartitionId, Batch)>;
+type PendingBatches = Vec<(PartitionId, Batch)>;
 
-fn sort(call: &Call, request: &ProduceRequest) -> (Sorted, Work) {
+fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (ValidatedProduce, PendingBatches) {
     let acks = match request.acks {
         0 => Some(Acks::None),
         1 => Some(Acks::Leader),
         -1 => Some(Acks::All),
         _ => None,
     };
-    let mut work: Work = Vec::new();
-    let mut topics: Vec<(TopicProduceData, Parts)> = Vec::new();
+    let mut batches: PendingBatches = Vec::new();
+    let mut topics: Vec<(TopicProduceData, PartitionStatuses)> = Vec::new();
     // A request may name thousands: looking each up among those before it would take minutes.
-    let mut known: BTreeMap<(&str, ids::Uuid), usize> = BTreeMap::new();
+    let mut found: BTreeMap<(&str, ids::Uuid), usize> = BTreeMap::new();
     let mut named: BTreeMap<(usize, i32), usize> = BTreeMap::new();
     // Of each of `topics`.
-    let mut is_open: SmallVec<[bool; 8]> = SmallVec::new();
+    let mut is_authorized: SmallVec<[bool; 8]> = SmallVec::new();
     for topic in &request.topic_data {
-        let at = *known.entry((&topic.name, topic.topic_id)).or_insert_with(|| {
+        let topic_index = *found.entry((&topic.name, topic.topic_id)).or_insert_with(|| {
             let name = TopicProduceData {
                 partition_data: Vec::new(),
                 ..topic.clone()
             };
             topics.push((name, Vec::new()));
-            is_open.push(may_write(call, topic));
+            is_authorized.push(authorize_write(ctx, topic));
             topics.len() - 1
         });
         for partition in &topic.partition_data {
-            let parts = &mut topics[at].1;
-            let before = named.get(&(at, partition.index)).copied();
-            let checked = match is_open[at] {
-                true => check(call, topic, partition, acks),
-                false => Err((ProduceError::hidden(ErrorCode::TOPIC_AUTHORIZATION_FAILED), None)),
+            let parts = &mut topics[topic_index].1;
+            let before = named.get(&(topic_index, partition.index)).copied();
+            let checked = match is_authorized[topic_index] {
+                true => validate_partition(ctx, topic, partition, acks),
+                false => Err((
+                    ProduceError::without_log_start(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
+                    None,
+                )),
             };
             let part = match checked {
                 // A partition named twice: the last one counts (F-42).
                 Ok((id, batch)) => match before.map(|before| &parts[before].1) {
-                    Some(Part::AtWork(place)) => {
-                        work[*place] = (id, batch);
-                        Part::AtWork(*place)
+                    Some(PartitionStatus::InFlight(slot)) => {
+                        batches[*slot] = (id, batch);
+                        PartitionStatus::InFlight(*slot)
                     }
                     _ => {
-                        work.push((id, batch));
-                        Part::AtWork(work.len() - 1)
+                        batches.push((id, batch));
+                        PartitionStatus::InFlight(batches.len() - 1)
                     }
                 },
-                Err((error, hint)) => Part::Refused(error, hint),
+                Err((error, hint)) => PartitionStatus::Rejected(error, hint),
             };
             let header = partition
                 .records
@@ -296,89 +307,97 @@ fn sort(call: &Call, request: &ProduceRequest) -> (Sorted, Work) {
             match before {
                 Some(before) => parts[before] = (partition.index, part, header),
                 None => {
-                    named.insert((at, partition.index), parts.len());
+                    named.insert((topic_index, partition.index), parts.len());
                     parts.push((partition.index, part, header));
                 }
             }
         }
     }
-    let ticket = Arc::new(Ticket::new(work.iter().map(|(id, _)| *id).collect()));
-    let sorted = Sorted {
+    let delayed = Arc::new(DelayedProduce::new(batches.iter().map(|(id, _)| *id).collect()));
+    let validated = ValidatedProduce {
         topics,
-        ticket,
+        delayed_produce: delayed,
         acks,
-        time: Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0)),
-        unguarded: BTreeMap::new(),
-        dispatched: Moment::default(),
+        timeout: Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0)),
+        verification_errors: BTreeMap::new(),
+        dispatched_at: Moment::default(),
     };
-    (sorted, work)
+    (validated, batches)
 }
 
-type Refused = (ProduceError, Option<(Option<BrokerId>, LeaderEpoch)>);
+type PartitionRejection = (ProduceError, Option<(Option<BrokerId>, LeaderEpoch)>);
 
 /// for one partition. Gives the one batch that is to be appended.
-fn check(
-    call: &Call,
+fn validate_partition(
+    ctx: &RequestContext,
     topic: &TopicProduceData,
     partition: &PartitionProduceData,
     acks: Option<Acks>,
-) -> Result<(PartitionId, Batch), Refused> {
-    let refuse = |code| (ProduceError::hidden(code), None);
-    let unknown = if WITH_IDS <= call.version.0 {
+) -> Result<(PartitionId, Batch), PartitionRejection> {
+    let reject = |code| (ProduceError::without_log_start(code), None);
+    let unknown = if TOPIC_IDS_MIN_VERSION <= ctx.version.0 {
         ErrorCode::UNKNOWN_TOPIC_ID
     } else {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
     };
-    let known = known_topic(call, topic).ok_or_else(|| refuse(unknown))?;
+    let found = resolve_topic(ctx, topic).ok_or_else(|| reject(unknown))?;
     let id = PartitionId {
-        topic: known.id,
+        topic: found.id,
         index: PartitionIndex(partition.index),
     };
-    let state = partitions::numbered(known, partition.index)
-        .ok_or_else(|| refuse(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))?;
+    let state = partitions::by_index(found, partition.index)
+        .ok_or_else(|| reject(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))?;
     let Records::Bytes(payload) = &partition.records else {
-        return Err(refuse(ErrorCode::INVALID_RECORD));
+        return Err(reject(ErrorCode::INVALID_RECORD));
     };
-    let limits = if call.version.0 < WITH_ZSTD {
+    let limits = if ctx.version.0 < ZSTD_MIN_VERSION {
         ProduceVersionLimits::NoZstd
     } else {
         ProduceVersionLimits::None
     };
-    let batch = check_payload(payload, limits).map_err(|refusal| (errors::of_payload(&refusal), None))?;
+    let batch =
+        check_payload(payload, limits).map_err(|refusal| (errors::code_for_payload(&refusal), None))?;
     if acks.is_none() {
-        return Err(refuse(ErrorCode::INVALID_REQUIRED_ACKS));
+        return Err(reject(ErrorCode::INVALID_REQUIRED_ACKS));
     }
-    if topic_names::is_internal(&known.name) {
-        return Err(refuse(ErrorCode::INVALID_TOPIC_EXCEPTION));
+    if topic_names::is_internal(&found.name) {
+        return Err(reject(ErrorCode::INVALID_TOPIC_EXCEPTION));
     }
-    if let Err(why) = call.node.partitions.find(id, state, call.node.id) {
-        let hint = (why == NotHere::Unknown).then_some((state.leader, state.leader_epoch));
-        return Err((ProduceError::hidden(errors::of_absence(why)), hint));
+    if let Err(reason) = ctx.node.partitions.find(id, state, ctx.node.id) {
+        let hint = (reason == PartitionUnavailable::NotHosted).then_some((state.leader, state.leader_epoch));
+        return Err((
+            ProduceError::without_log_start(errors::code_for_unavailable(reason)),
+            hint,
+        ));
     }
     Ok((id, batch))
 }
 
-async fn finish(call: Call, header: RequestHeader, sorted: Sorted) -> Answer {
-    let waits = (sorted.acks == Some(Acks::All)).then(|| call.node.metrics.waiting.produce());
-    call.node
+async fn finish(ctx: RequestContext, header: RequestHeader, validated: ValidatedProduce) -> HandlerResult {
+    let gauge = (validated.acks == Some(Acks::All)).then(|| ctx.node.metrics.purgatory.produce());
+    ctx.node
         .partitions
-        .decide_within(&sorted.ticket, sorted.time)
+        .await_completion(&validated.delayed_produce, validated.timeout)
         .await;
-    drop(waits);
-    answer(&call, &header, sorted)
+    drop(gauge);
+    build_response(&ctx, &header, validated)
 }
 
 /// Once everything is decided.
-fn answer(call: &Call, header: &RequestHeader, sorted: Sorted) -> Answer {
-    let appending = Appending {
-        from: sorted.dispatched,
-        writing: sorted.ticket.writing(),
-        decided: call.node.clock.now(),
+fn build_response(
+    ctx: &RequestContext,
+    header: &RequestHeader,
+    validated: ValidatedProduce,
+) -> HandlerResult {
+    let timings = AppendTimings {
+        dispatched: validated.dispatched_at,
+        write_time: validated.delayed_produce.write_time(),
+        completed: ctx.node.clock.now(),
     };
-    let states = sorted.ticket.take();
-    let mut states: Vec<Option<PartState>> = states.into_iter().map(Some).collect();
-    let mut hints = Hints::new(call);
-    let responses: Vec<TopicProduceResponse> = sorted
+    let states = validated.delayed_produce.take();
+    let mut states: Vec<Option<AppendState>> = states.into_iter().map(Some).collect();
+    let mut hints = LeaderHints::new(ctx);
+    let responses: Vec<TopicProduceResponse> = validated
         .topics
         .into_iter()
         // A topic without partitions has no answer (F-42).
@@ -389,84 +408,108 @@ fn answer(call: &Call, header: &RequestHeader, sorted: Sorted) -> Answer {
             partition_responses: parts
                 .into_iter()
                 .map(|(index, part, batch)| {
-                    let mut answer = match part {
-                        Part::Refused(error, hint) => failed(index, error, None, &mut hints, hint),
-                        Part::AtWork(place) => match sorted.unguarded.get(&place) {
-                            Some(code) => failed(index, ProduceError::hidden(*code), None, &mut hints, None),
-                            None => outcome(index, states[place].take(), &mut hints),
+                    let mut result = match part {
+                        PartitionStatus::Rejected(error, hint) => {
+                            error_result(index, error, None, &mut hints, hint)
+                        }
+                        PartitionStatus::InFlight(slot) => match validated.verification_errors.get(&slot) {
+                            Some(code) => error_result(
+                                index,
+                                ProduceError::without_log_start(*code),
+                                None,
+                                &mut hints,
+                                None,
+                            ),
+                            None => to_result(index, states[slot].take(), &mut hints),
                         },
                     };
                     if let Some(batch) = &batch {
-                        answer.error_code = call.put_off.told(index, batch, answer.error_code);
+                        result.error_code =
+                            ctx.pipelined_errors
+                                .resolve_error(index, batch, result.error_code);
                     }
-                    answer
+                    result
                 })
                 .collect(),
         })
         .collect();
-    if sorted.acks == Some(Acks::None) {
+    if validated.acks == Some(Acks::None) {
         let all = responses.iter().flat_map(|topic| &topic.partition_responses);
         let failed = all.into_iter().any(|partition| partition.error_code.is_error());
-        return if failed { Answer::Close } else { Answer::Nothing };
+        return if failed {
+            HandlerResult::Close
+        } else {
+            HandlerResult::NoResponse
+        };
     }
     let response = ProduceResponse {
         responses,
         node_endpoints: hints.endpoints(),
         ..Default::default()
     };
-    match metered(header, call.version, &call.meter, response) {
-        Answer::Send(response) => Answer::Send(response.after(appending)),
+    match respond_throttled(header, ctx.version, &ctx.meter, response) {
+        HandlerResult::Send(response) => HandlerResult::Send(response.with_append_timings(timings)),
         other => other,
     }
 }
 
-fn outcome(index: i32, state: Option<PartState>, hints: &mut Hints<'_>) -> PartitionProduceResponse {
+fn to_result(
+    index: i32,
+    state: Option<AppendState>,
+    hints: &mut LeaderHints<'_>,
+) -> PartitionProduceResponse {
     match state {
-        Some(PartState::Appended { appended, outcome }) => {
+        Some(AppendState::Appended { appended, outcome }) => {
             let hint = match outcome {
                 WaitOutcome::NotLeader { leader, epoch } => Some((leader, epoch)),
                 _ => None,
             };
-            let code = errors::of_wait(outcome);
-            let keeps_numbers = matches!(outcome, WaitOutcome::Replicated | WaitOutcome::TimedOut);
+            let code = errors::code_for_wait(outcome);
+            let has_offsets = matches!(outcome, WaitOutcome::Replicated | WaitOutcome::TimedOut);
             PartitionProduceResponse {
                 index,
                 error_code: code,
-                base_offset: if keeps_numbers {
-                    appended.first_offset.0
-                } else {
-                    -1
-                },
+                base_offset: if has_offsets { appended.first_offset.0 } else { -1 },
                 log_append_time_ms: appended
                     .log_append_time
                     .filter(|_| outcome == WaitOutcome::Replicated)
-                    .map_or(-1, |time| time.0),
-                log_start_offset: if keeps_numbers { appended.log_start.0 } else { -1 },
-                current_leader: hints.of(hint),
+                    .map_or(-1, |timeout| timeout.0),
+                log_start_offset: if has_offsets { appended.log_start.0 } else { -1 },
+                current_leader: hints.leader_for(hint),
                 ..Default::default()
             }
         }
-        Some(PartState::NotAdmitted { refusal, log_start }) => {
+        Some(AppendState::Rejected { refusal, log_start }) => {
             let hint = match refusal {
                 ProduceRefusal::NotLeader { leader, epoch } => Some((leader, epoch)),
                 _ => None,
             };
-            failed(index, errors::of_produce_refusal(refusal), log_start, hints, hint)
+            error_result(
+                index,
+                errors::code_for_produce_refusal(refusal),
+                log_start,
+                hints,
+                hint,
+            )
         }
-        Some(PartState::Failed { error, log_start }) => {
-            failed(index, errors::of_append(error), Some(log_start), hints, None)
-        }
-        Some(PartState::Gone) | None => failed(
+        Some(AppendState::Failed { error, log_start }) => error_result(
             index,
-            ProduceError::hidden(ErrorCode::NOT_LEADER_OR_FOLLOWER),
+            errors::code_for_append(error),
+            Some(log_start),
+            hints,
+            None,
+        ),
+        Some(AppendState::Gone) | None => error_result(
+            index,
+            ProduceError::without_log_start(ErrorCode::NOT_LEADER_OR_FOLLOWER),
             None,
             hints,
             None,
         ),
         // Nothing is taken from a ticket before everything in it is decided.
-        Some(PartState::Queued | PartState::Waiting { .. }) => failed(
+        Some(AppendState::Queued | AppendState::Waiting { .. }) => error_result(
             index,
-            ProduceError::hidden(errors::OUT_OF_TIME),
+            ProduceError::without_log_start(errors::TIMED_OUT),
             None,
             hints,
             None,
@@ -474,14 +517,14 @@ fn outcome(index: i32, state: Option<PartState>, hints: &mut Hints<'_>) -> Parti
     }
 }
 
-fn failed(
+fn error_result(
     index: i32,
     error: ProduceError,
     log_start: Option<Offset>,
-    hints: &mut Hints<'_>,
+    hints: &mut LeaderHints<'_>,
     hint: Option<(Option<BrokerId>, LeaderEpoch)>,
 ) -> PartitionProduceResponse {
-    let log_start = log_start.filter(|_| error.log_start == LogStartShown::Real);
+    let log_start = log_start.filter(|_| error.log_start == LogStartVisibility::Included);
     PartitionProduceResponse {
         index,
         error_code: error.code,
@@ -496,30 +539,30 @@ fn failed(
             })
             .collect(),
         error_message: error.message,
-        current_leader: hints.of(hint),
+        current_leader: hints.leader_for(hint),
         ..Default::default()
     }
 }
 
 /// Who leads, told with errors (KIP-951).
-struct Hints<'a> {
-    call: &'a Call,
-    told: BTreeSet<BrokerId>,
+struct LeaderHints<'a> {
+    ctx: &'a RequestContext,
+    leaders: BTreeSet<BrokerId>,
 }
 
-impl<'a> Hints<'a> {
-    fn new(call: &'a Call) -> Hints<'a> {
-        Hints {
-            call,
-            told: BTreeSet::new(),
+impl<'a> LeaderHints<'a> {
+    fn new(ctx: &'a RequestContext) -> LeaderHints<'a> {
+        LeaderHints {
+            ctx,
+            leaders: BTreeSet::new(),
         }
     }
 
-    fn of(&mut self, hint: Option<(Option<BrokerId>, LeaderEpoch)>) -> LeaderIdAndEpoch {
-        let Some((leader, epoch)) = hint.filter(|_| WITH_HINTS <= self.call.version.0) else {
+    fn leader_for(&mut self, hint: Option<(Option<BrokerId>, LeaderEpoch)>) -> LeaderIdAndEpoch {
+        let Some((leader, epoch)) = hint.filter(|_| LEADER_HINTS_MIN_VERSION <= self.ctx.version.0) else {
             return LeaderIdAndEpoch::default();
         };
-        self.told.extend(leader);
+        self.leaders.extend(leader);
         LeaderIdAndEpoch {
             leader_id: leader.map_or(-1, |leader| leader.0),
             leader_epoch: epoch.0,
@@ -529,8 +572,8 @@ impl<'a> Hints<'a> {
     fn endpoints(&self) -> Vec<NodeEndpoint> {
         let endpoint = |leader: &BrokerId| {
             // The newest image, not the request's: what the client is to learn is where the leader is now.
-            let published = self.call.node.published.load();
-            let (endpoint, rack) = hints::leader_endpoint(&published.image, *leader, &self.call.listener)?;
+            let published = self.ctx.node.published.load();
+            let (endpoint, rack) = hints::leader_endpoint(&published.image, *leader, &self.ctx.listener)?;
             Some(NodeEndpoint {
                 node_id: leader.0,
                 host: endpoint.host.clone(),
@@ -538,19 +581,24 @@ impl<'a> Hints<'a> {
                 rack: rack.map(str::to_owned),
             })
         };
-        self.told.iter().filter_map(endpoint).collect()
+        self.leaders.iter().filter_map(endpoint).collect()
     }
 }
 
-fn refuse_all(call: &Call, header: &RequestHeader, request: &ProduceRequest, code: ErrorCode) -> Begun {
-    Begun::Ended(match request.refused(call, code) {
-        Some(response) => metered(header, call.version, &call.meter, response),
-        None => Answer::Close,
+fn reject_all(
+    ctx: &RequestContext,
+    header: &RequestHeader,
+    request: &ProduceRequest,
+    code: ErrorCode,
+) -> HandlerState {
+    HandlerState::Completed(match request.error_response(ctx, code) {
+        Some(response) => respond_throttled(header, ctx.version, &ctx.meter, response),
+        None => HandlerResult::Close,
     })
 }
 
-impl Refusable for ProduceRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<ProduceResponse> {
+impl ErrorResponse for ProduceRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ProduceResponse> {
         if self.acks == 0 {
             return None;
         }

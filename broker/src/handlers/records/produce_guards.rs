@@ -9,51 +9,51 @@ use wire::ErrorCode;
 use wire::batch::Batch;
 
 use crate::errors;
-use crate::handlers::call::Call;
-use crate::transactions::verify::{self, Writer};
+use crate::handlers::call::RequestContext;
+use crate::transactions::verify::{self, TxnWriter};
 
 /// First version that knows TRANSACTION_ABORTABLE.
-const KNOWS_ABORTABLE: i16 = 11;
+const TXN_ABORTABLE_MIN_VERSION: i16 = 11;
 /// First version for which partitions are added here (T-32).
-const ADDS: i16 = 12;
+const TXN_V2_MIN_VERSION: i16 = 12;
 
 /// For each batch what it is appended with, or why it is not.
-pub async fn guards(
-    call: &Call,
+pub async fn verify_batches(
+    ctx: &RequestContext,
     id: &str,
-    work: &[(PartitionId, Batch)],
+    batches: &[(PartitionId, Batch)],
 ) -> Vec<Result<Option<VerificationGuard>, ErrorCode>> {
-    let mut guards = vec![Ok(None); work.len()];
-    let (mut producer, mut places, mut partitions) = (None, Vec::new(), Vec::new());
-    for (place, (partition, Batch { header, .. })) in work.iter().enumerate() {
+    let mut guards = vec![Ok(None); batches.len()];
+    let (mut producer, mut indexes, mut partitions) = (None, Vec::new(), Vec::new());
+    for (index, (partition, Batch { header, .. })) in batches.iter().enumerate() {
         if !header.attributes.is_transactional() {
             continue;
         }
-        let this = ProducerIdAndEpoch {
+        let current = ProducerIdAndEpoch {
             id: ProducerId(header.producer_id),
             epoch: header.producer_epoch,
         };
-        if *producer.get_or_insert(this) != this {
-            return vec![Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING); work.len()];
+        if *producer.get_or_insert(current) != current {
+            return vec![Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING); batches.len()];
         }
-        guards[place] = Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-        if let Some(hosted) = call.node.partitions.get(*partition) {
-            places.push(place);
-            partitions.push((hosted, header.base_sequence));
+        guards[index] = Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        if let Some(handle) = ctx.node.partitions.get(*partition) {
+            indexes.push(index);
+            partitions.push((handle, header.base_sequence));
         }
     }
     let Some(producer) = producer else {
         return guards;
     };
-    let version = if ADDS <= call.version.0 {
+    let version = if TXN_V2_MIN_VERSION <= ctx.version.0 {
         TransactionVersion::Two
     } else {
         TransactionVersion::Zero
     };
-    let given = verify::guards(
-        &call.node,
-        &call.image,
-        Writer {
+    let verified = verify::verify_partitions(
+        &ctx.node,
+        &ctx.image,
+        TxnWriter {
             id,
             producer,
             version,
@@ -62,10 +62,16 @@ pub async fn guards(
     )
     .await;
     // Every producer sends a batch again that was refused so.
-    let later = ErrorCode::NOT_ENOUGH_REPLICAS;
-    for (place, guard) in places.into_iter().zip(given) {
-        guards[place] = guard
-            .map_err(|code| errors::of_verification(code, version, KNOWS_ABORTABLE <= call.version.0, later));
+    let retriable = ErrorCode::NOT_ENOUGH_REPLICAS;
+    for (index, guard) in indexes.into_iter().zip(verified) {
+        guards[index] = guard.map_err(|code| {
+            errors::code_for_verification(
+                code,
+                version,
+                TXN_ABORTABLE_MIN_VERSION <= ctx.version.0,
+                retriable,
+            )
+        });
     }
     guards
 }

@@ -8,60 +8,65 @@ use wire::messages::alter_partition_reassignments::{
 };
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::topic_names;
 
 type Outcome = (ErrorCode, Option<String>);
 
 /// Answers the request.
-pub async fn answer(call: Call, request: Request) -> Response {
-    let wishes = request.topics.iter().flat_map(|topic| {
+pub async fn handle(ctx: RequestContext, request: Request) -> Response {
+    let assignments = request.topics.iter().flat_map(|topic| {
         // It is copied for every partition, so it must not be of any length.
         let name = if topic_names::is_valid(&topic.name) {
             &topic.name
         } else {
             ""
         };
-        topic.partitions.iter().map(|one| v1::Reassignment {
+        topic.partitions.iter().map(|entry| v1::Reassignment {
             topic: name.to_owned(),
-            partition: one.partition_index,
-            target: one.replicas.clone().map(|brokers| v1::Replicas { brokers }),
+            partition: entry.partition_index,
+            target: entry.replicas.clone().map(|brokers| v1::Replicas { brokers }),
         })
     });
     let command = v1::ReassignRequest {
-        caller: Some(call.caller()),
-        partitions: wishes.collect(),
+        caller: Some(ctx.caller()),
+        partitions: assignments.collect(),
         keep_replication_factor: !request.allow_replication_factor_change,
         timeout_ms: request.timeout_ms,
     };
-    let reply = match call.node.forward(command, request.timeout_ms).await {
+    let reply = match ctx.node.forward(command, request.timeout_ms).await {
         Ok(reply) => reply,
-        Err(error) => return all(&request, (errors::of_unforwarded(error), Some(error.to_string()))),
+        Err(error) => {
+            return error_response(
+                &request,
+                (errors::code_for_forward_error(error), Some(error.to_string())),
+            );
+        }
     };
     if reply.refusal.is_some() {
-        return all(&request, outcome(reply.refusal));
+        return error_response(&request, to_result(reply.refusal));
     }
-    call.node
-        .until_visible(reply.visible_at, request.timeout_ms)
+    ctx.node
+        .wait_until_visible(reply.visible_at, request.timeout_ms)
         .await;
-    each(
+    build_response(
         &request,
-        reply.partitions.into_iter().map(|one| outcome(one.refused)),
+        reply.partitions.into_iter().map(|entry| to_result(entry.refused)),
     )
 }
 
-fn outcome(refusal: Option<v1::Refusal>) -> Outcome {
-    let code = refusal.as_ref().map_or(ErrorCode::NONE, errors::of_refusal);
+fn to_result(refusal: Option<v1::Refusal>) -> Outcome {
+    let code = refusal.as_ref().map_or(ErrorCode::NONE, errors::code_for_refusal);
     // Kafka has no words for these.
-    let is_plain = [ErrorCode::NO_REASSIGNMENT_IN_PROGRESS, errors::OUT_OF_TIME].contains(&code);
+    let is_plain = [ErrorCode::NO_REASSIGNMENT_IN_PROGRESS, errors::TIMED_OUT].contains(&code);
     (code, refusal.filter(|_| !is_plain).map(|refusal| refusal.message))
 }
 
 /// With outcomes in the order of the request.
-fn each(request: &Request, mut outcomes: impl Iterator<Item = Outcome>) -> Response {
-    let partition = |(one, (error_code, error_message)): (&ReassignablePartition, Outcome)| {
+fn build_response(request: &Request, mut outcomes: impl Iterator<Item = Outcome>) -> Response {
+    let partition = |(entry, (error_code, error_message)): (&ReassignablePartition, Outcome)| {
         ReassignablePartitionResponse {
-            partition_index: one.partition_index,
+            partition_index: entry.partition_index,
             error_code,
             error_message,
         }
@@ -85,17 +90,17 @@ fn each(request: &Request, mut outcomes: impl Iterator<Item = Outcome>) -> Respo
 }
 
 /// The whole request failed: said at the top and of every partition.
-fn all(request: &Request, outcome: Outcome) -> Response {
+fn error_response(request: &Request, outcome: Outcome) -> Response {
     let (error_code, error_message) = outcome.clone();
     Response {
         error_code,
         error_message,
-        ..each(request, std::iter::repeat(outcome))
+        ..build_response(request, std::iter::repeat(outcome))
     }
 }
 
-impl Refusable for Request {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<Response> {
-        Some(all(self, (code, None)))
+impl ErrorResponse for Request {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<Response> {
+        Some(error_response(self, (code, None)))
     }
 }

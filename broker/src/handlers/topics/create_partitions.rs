@@ -9,27 +9,33 @@ use wire::messages::create_partitions::{
 use wire::{ApiVersion, ErrorCode};
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Answers the request.
-pub async fn answer(call: Call, request: CreatePartitionsRequest) -> CreatePartitionsResponse {
+pub async fn handle(ctx: RequestContext, request: CreatePartitionsRequest) -> CreatePartitionsResponse {
     let command = v1::CreatePartitionsRequest {
-        strict_quota: call.version >= ApiVersion(3),
-        caller: Some(call.caller()),
+        strict_quota: ctx.version >= ApiVersion(3),
+        caller: Some(ctx.caller()),
         topics: request.topics.iter().map(more_partitions).collect(),
         validate_only: request.validate_only,
         timeout_ms: request.timeout_ms,
     };
-    let reply = match call.node.forward(command, request.timeout_ms).await {
+    let reply = match ctx.node.forward(command, request.timeout_ms).await {
         Ok(reply) => reply,
-        Err(error) => return all(&request, errors::of_unforwarded(error), &error.to_string()),
+        Err(error) => {
+            return error_response(
+                &request,
+                errors::code_for_forward_error(error),
+                &error.to_string(),
+            );
+        }
     };
     if let Some(refusal) = &reply.refusal {
-        return all(&request, errors::of_refusal(refusal), &refusal.message);
+        return error_response(&request, errors::code_for_refusal(refusal), &refusal.message);
     }
     if !request.validate_only {
-        call.node
-            .until_visible(reply.visible_at, request.timeout_ms)
+        ctx.node
+            .wait_until_visible(reply.visible_at, request.timeout_ms)
             .await;
     }
     let results = reply.topics.into_iter().map(|topic| match &topic.refused {
@@ -37,7 +43,7 @@ pub async fn answer(call: Call, request: CreatePartitionsRequest) -> CreateParti
             name: topic.name,
             ..Default::default()
         },
-        Some(refusal) => failed(&topic.name, errors::of_refusal(refusal), &refusal.message),
+        Some(refusal) => error_result(&topic.name, errors::code_for_refusal(refusal), &refusal.message),
     });
     CreatePartitionsResponse {
         throttle_time_ms: reply.throttle_ms,
@@ -46,7 +52,7 @@ pub async fn answer(call: Call, request: CreatePartitionsRequest) -> CreateParti
 }
 
 fn more_partitions(topic: &CreatePartitionsTopic) -> v1::MorePartitions {
-    let by_hand = topic.assignments.as_ref().map(|assignments| v1::ManualReplicas {
+    let manual = topic.assignments.as_ref().map(|assignments| v1::ManualReplicas {
         partitions: assignments
             .iter()
             .map(|assignment| v1::Replicas {
@@ -57,32 +63,37 @@ fn more_partitions(topic: &CreatePartitionsTopic) -> v1::MorePartitions {
     v1::MorePartitions {
         name: topic.name.clone(),
         count: topic.count,
-        assignments: by_hand,
+        assignments: manual,
     }
 }
 
-fn failed(name: &str, code: ErrorCode, message: &str) -> CreatePartitionsTopicResult {
+fn error_result(name: &str, code: ErrorCode, message: &str) -> CreatePartitionsTopicResult {
     CreatePartitionsTopicResult {
         name: name.to_owned(),
         error_code: code,
         // Of a topic that does not exist Kafka says nothing more, either.
-        error_message: errors::text(code, message).filter(|_| code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
+        error_message: errors::error_message(code, message)
+            .filter(|_| code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
     }
 }
 
-fn all(request: &CreatePartitionsRequest, code: ErrorCode, message: &str) -> CreatePartitionsResponse {
+fn error_response(
+    request: &CreatePartitionsRequest,
+    code: ErrorCode,
+    message: &str,
+) -> CreatePartitionsResponse {
     let results = request
         .topics
         .iter()
-        .map(|topic| failed(&topic.name, code, message));
+        .map(|topic| error_result(&topic.name, code, message));
     CreatePartitionsResponse {
         results: results.collect(),
         ..Default::default()
     }
 }
 
-impl Refusable for CreatePartitionsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<CreatePartitionsResponse> {
-        Some(all(self, code, "the request failed"))
+impl ErrorResponse for CreatePartitionsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<CreatePartitionsResponse> {
+        Some(error_response(self, code, "the request failed"))
     }
 }

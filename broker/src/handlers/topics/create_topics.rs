@@ -15,86 +15,86 @@ use wire::messages::create_topics::{
 use wire::{ApiVersion, ErrorCode};
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// The one name that is never a topic, even though its letters are fine.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// Answers the request.
-pub async fn answer(call: Call, request: CreateTopicsRequest) -> CreateTopicsResponse {
-    let (refused, forwarded) = front_end(&request.topics);
+pub async fn handle(ctx: RequestContext, request: CreateTopicsRequest) -> CreateTopicsResponse {
+    let (rejected, forwarded) = validate_topics(&request.topics);
     let mut response = match forwarded.is_empty() {
         true => CreateTopicsResponse::default(),
-        false => forward(&call, &request, &forwarded).await,
+        false => forward(&ctx, &request, &forwarded).await,
     };
-    response.topics.splice(..0, refused);
+    response.topics.splice(..0, rejected);
     response
 }
 
 /// R2.1: a name given more than once is refused once, however often it stands there.
-fn front_end(topics: &[CreatableTopic]) -> (Vec<CreatableTopicResult>, Vec<&CreatableTopic>) {
+fn validate_topics(topics: &[CreatableTopic]) -> (Vec<CreatableTopicResult>, Vec<&CreatableTopic>) {
     let mut by_name: BTreeMap<&str, Vec<&CreatableTopic>> = BTreeMap::new();
     for topic in topics {
         by_name.entry(&topic.name).or_default().push(topic);
     }
-    let (mut refused, mut forwarded) = (Vec::new(), Vec::new());
-    for (name, given) in by_name {
-        match given.as_slice() {
+    let (mut rejected, mut forwarded) = (Vec::new(), Vec::new());
+    for (name, provided) in by_name {
+        match provided.as_slice() {
             [_] if name == METADATA_TOPIC => {
-                refused.push(failed(
+                rejected.push(error_result(
                     name,
                     ErrorCode::INVALID_REQUEST,
                     "the metadata log is not a topic",
                 ));
             }
-            [one] => forwarded.push(*one),
-            _ => refused.push(failed(
+            [entry] => forwarded.push(*entry),
+            _ => rejected.push(error_result(
                 name,
                 ErrorCode::INVALID_REQUEST,
                 "the name is given more than once",
             )),
         }
     }
-    (refused, forwarded)
+    (rejected, forwarded)
 }
 
 async fn forward(
-    call: &Call,
+    ctx: &RequestContext,
     request: &CreateTopicsRequest,
     topics: &[&CreatableTopic],
 ) -> CreateTopicsResponse {
     let command = v1::CreateTopicsRequest {
-        strict_quota: call.version >= ApiVersion(6),
-        caller: Some(call.caller()),
+        strict_quota: ctx.version >= ApiVersion(6),
+        caller: Some(ctx.caller()),
         topics: topics.iter().map(|topic| new_topic(topic)).collect(),
         validate_only: request.validate_only,
         timeout_ms: request.timeout_ms,
     };
-    let all = |code: ErrorCode, why: &str| CreateTopicsResponse {
+    let all = |code: ErrorCode, reason: &str| CreateTopicsResponse {
         topics: topics
             .iter()
-            .map(|topic| failed(&topic.name, code, why))
+            .map(|topic| error_result(&topic.name, code, reason))
             .collect(),
         ..Default::default()
     };
-    let reply = match call.node.forward(command, request.timeout_ms).await {
+    let reply = match ctx.node.forward(command, request.timeout_ms).await {
         Ok(reply) => reply,
-        Err(error) => return all(errors::of_unforwarded(error), &error.to_string()),
+        Err(error) => return all(errors::code_for_forward_error(error), &error.to_string()),
     };
     if let Some(refusal) = &reply.refusal {
-        return all(errors::of_refusal(refusal), &refusal.message);
+        return all(errors::code_for_refusal(refusal), &refusal.message);
     }
     if !request.validate_only {
-        call.node
-            .until_visible(reply.visible_at, request.timeout_ms)
+        ctx.node
+            .wait_until_visible(reply.visible_at, request.timeout_ms)
             .await;
     }
-    let given: BTreeMap<&str, &CreatableTopic> =
+    let provided: BTreeMap<&str, &CreatableTopic> =
         topics.iter().map(|topic| (topic.name.as_str(), *topic)).collect();
     let topics = reply.topics.into_iter();
     CreateTopicsResponse {
         throttle_time_ms: reply.throttle_ms,
-        topics: topics.map(|result| outcome(call, &given, result)).collect(),
+        topics: topics.map(|result| to_result(ctx, &provided, result)).collect(),
     }
 }
 
@@ -124,58 +124,62 @@ fn new_topic(topic: &CreatableTopic) -> v1::NewTopic {
     }
 }
 
-fn outcome(
-    call: &Call,
-    given: &BTreeMap<&str, &CreatableTopic>,
+fn to_result(
+    ctx: &RequestContext,
+    provided: &BTreeMap<&str, &CreatableTopic>,
     result: v1::NewTopicResult,
 ) -> CreatableTopicResult {
     use v1::new_topic_result::Result as Outcome;
     match result.result {
         // Who may create a topic need not be allowed to see what it is like (R2.8).
-        Some(Outcome::Made(made))
-            if !call.may(Operation::DescribeConfigs, ResourceType::Topic, &result.name) =>
+        Some(Outcome::Made(created))
+            if !ctx.authorize(Operation::DescribeConfigs, ResourceType::Topic, &result.name) =>
         {
             CreatableTopicResult {
                 name: result.name,
                 error_message: None,
-                topic_id: made.topic_id.parse().unwrap_or(Uuid::ZERO),
+                topic_id: created.topic_id.parse().unwrap_or(Uuid::ZERO),
                 topic_config_error_code: ErrorCode::TOPIC_AUTHORIZATION_FAILED,
                 configs: Some(Vec::new()),
                 ..Default::default()
             }
         }
-        Some(Outcome::Made(made)) => CreatableTopicResult {
-            topic_id: made.topic_id.parse().unwrap_or(Uuid::ZERO),
-            num_partitions: made.partitions,
-            replication_factor: i16::try_from(made.replication_factor).unwrap_or(i16::MAX),
-            configs: Some(configs(call, given.get(result.name.as_str()).copied())),
+        Some(Outcome::Made(created)) => CreatableTopicResult {
+            topic_id: created.topic_id.parse().unwrap_or(Uuid::ZERO),
+            num_partitions: created.partitions,
+            replication_factor: i16::try_from(created.replication_factor).unwrap_or(i16::MAX),
+            configs: Some(configs(ctx, provided.get(result.name.as_str()).copied())),
             name: result.name,
             error_message: None,
             ..Default::default()
         },
         Some(Outcome::Refused(refusal)) => {
-            failed(&result.name, errors::of_refusal(&refusal), &refusal.message)
+            error_result(&result.name, errors::code_for_refusal(&refusal), &refusal.message)
         }
-        None => failed(&result.name, errors::CRASHED, "the controller sent no result"),
+        None => error_result(
+            &result.name,
+            errors::HANDLER_PANICKED,
+            "the controller sent no result",
+        ),
     }
 }
 
 /// What holds for the new topic (R2.8): from the request, since the answer may be given before the image has it.
-fn configs(call: &Call, topic: Option<&CreatableTopic>) -> Vec<CreatableTopicConfigs> {
-    let given = topic.into_iter().flat_map(|topic| &topic.configs);
-    let overrides: BTreeMap<String, String> = given
+fn configs(ctx: &RequestContext, topic: Option<&CreatableTopic>) -> Vec<CreatableTopicConfigs> {
+    let provided = topic.into_iter().flat_map(|topic| &topic.configs);
+    let overrides: BTreeMap<String, String> = provided
         .filter_map(|config| Some((config.name.clone(), config.value.clone()?)))
         .collect();
-    let dynamic = |resource| call.image.configs.get(&resource).map(AsRef::as_ref);
+    let dynamic = |resource| ctx.image.configs.get(&resource).map(AsRef::as_ref);
     let (node_dynamic, cluster) = (
-        dynamic(ConfigResource::Broker(call.node.id)),
+        dynamic(ConfigResource::Broker(ctx.node.id)),
         dynamic(ConfigResource::ClusterDefault),
     );
     let layers = ConfigLayers {
         topic: &overrides as &dyn ConfigLayer,
         node_dynamic: &node_dynamic,
         cluster: &cluster,
-        node: &call.node.config,
+        node: &ctx.node.config,
     };
     describe_topic(&layers)
         .into_iter()
@@ -189,22 +193,22 @@ fn configs(call: &Call, topic: Option<&CreatableTopic>) -> Vec<CreatableTopicCon
         .collect()
 }
 
-fn failed(name: &str, code: ErrorCode, message: &str) -> CreatableTopicResult {
+fn error_result(name: &str, code: ErrorCode, message: &str) -> CreatableTopicResult {
     CreatableTopicResult {
         name: name.to_owned(),
         error_code: code,
-        error_message: errors::text(code, message),
+        error_message: errors::error_message(code, message),
         configs: Some(Vec::new()),
         ..Default::default()
     }
 }
 
-impl Refusable for CreateTopicsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<CreateTopicsResponse> {
+impl ErrorResponse for CreateTopicsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<CreateTopicsResponse> {
         let topics = self
             .topics
             .iter()
-            .map(|topic| failed(&topic.name, code, "the request failed"))
+            .map(|topic| error_result(&topic.name, code, "the request failed"))
             .collect();
         Some(CreateTopicsResponse {
             topics,
@@ -231,11 +235,11 @@ mod tests {
             topic(METADATA_TOPIC),
         ];
 
-        let (refused, forwarded) = front_end(&topics);
+        let (rejected, forwarded) = validate_topics(&topics);
 
-        let refused: Vec<_> = refused.iter().map(|t| (t.name.as_str(), t.error_code)).collect();
+        let rejected: Vec<_> = rejected.iter().map(|t| (t.name.as_str(), t.error_code)).collect();
         assert_eq!(
-            refused,
+            rejected,
             [
                 (METADATA_TOPIC, ErrorCode::INVALID_REQUEST),
                 ("thrice", ErrorCode::INVALID_REQUEST)

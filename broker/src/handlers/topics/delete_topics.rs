@@ -10,50 +10,50 @@ use wire::messages::delete_topics::{DeletableTopicResult, DeleteTopicsRequest, D
 use wire::{ApiVersion, ErrorCode};
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// First version that names topics by id.
-const WITH_IDS: i16 = 6;
+const TOPIC_IDS_MIN_VERSION: i16 = 6;
 /// First version whose clients know that deletion can be disabled.
-const WITH_DISABLED: i16 = 3;
+const DELETION_DISABLED_MIN_VERSION: i16 = 3;
 
 /// One topic as the request names it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Asked {
+struct RequestedTopic {
     name: Option<String>,
     id: Uuid,
 }
 
 /// Answers the request.
-pub async fn answer(call: Call, request: DeleteTopicsRequest) -> DeleteTopicsResponse {
-    let asked = asked(&call, &request);
-    if !call.node.settings.topics.delete_enabled {
-        let code = if call.version.0 < WITH_DISABLED {
+pub async fn handle(ctx: RequestContext, request: DeleteTopicsRequest) -> DeleteTopicsResponse {
+    let requested = requested_topics(&ctx, &request);
+    if !ctx.node.settings.topics.delete_enabled {
+        let code = if ctx.version.0 < DELETION_DISABLED_MIN_VERSION {
             ErrorCode::INVALID_REQUEST
         } else {
             ErrorCode::TOPIC_DELETION_DISABLED
         };
-        let responses = asked
+        let responses = requested
             .iter()
-            .map(|one| failed(one, code, "deletion of topics is disabled"))
+            .map(|entry| error_result(entry, code, "deletion of topics is disabled"))
             .collect();
         return DeleteTopicsResponse {
             responses,
             ..Default::default()
         };
     }
-    let (refused, forwarded) = front_end(asked);
+    let (rejected, forwarded) = validate_topics(requested);
     let mut response = match forwarded.is_empty() {
         true => DeleteTopicsResponse::default(),
-        false => forward(&call, request.timeout_ms, &forwarded).await,
+        false => forward(&ctx, request.timeout_ms, &forwarded).await,
     };
-    response.responses.splice(..0, refused);
+    response.responses.splice(..0, rejected);
     response
 }
 
-fn asked(call: &Call, request: &DeleteTopicsRequest) -> Vec<Asked> {
-    if call.version.0 < WITH_IDS {
-        let named = |name: &String| Asked {
+fn requested_topics(ctx: &RequestContext, request: &DeleteTopicsRequest) -> Vec<RequestedTopic> {
+    if ctx.version.0 < TOPIC_IDS_MIN_VERSION {
+        let named = |name: &String| RequestedTopic {
             name: Some(name.clone()),
             id: Uuid::ZERO,
         };
@@ -62,7 +62,7 @@ fn asked(call: &Call, request: &DeleteTopicsRequest) -> Vec<Asked> {
     request
         .topics
         .iter()
-        .map(|topic| Asked {
+        .map(|topic| RequestedTopic {
             name: topic.name.clone(),
             id: topic.topic_id,
         })
@@ -71,68 +71,75 @@ fn asked(call: &Call, request: &DeleteTopicsRequest) -> Vec<Asked> {
 
 /// R2.41: neither or both of name and id; the same name or id more than once. That a name and an id are of one topic only the
 /// controller finds: not everybody may know it.
-fn front_end(asked: Vec<Asked>) -> (Vec<DeletableTopicResult>, Vec<Asked>) {
-    let mut refused = Vec::new();
-    let mut times: BTreeMap<Asked, usize> = BTreeMap::new();
-    for one in asked {
-        if one.name.is_some() != one.id.is_zero() {
-            refused.push(failed(
-                &one,
+fn validate_topics(requested: Vec<RequestedTopic>) -> (Vec<DeletableTopicResult>, Vec<RequestedTopic>) {
+    let mut rejected = Vec::new();
+    let mut counts: BTreeMap<RequestedTopic, usize> = BTreeMap::new();
+    for entry in requested {
+        if entry.name.is_some() != entry.id.is_zero() {
+            rejected.push(error_result(
+                &entry,
                 ErrorCode::INVALID_REQUEST,
                 "a topic is named by its name or by its id",
             ));
         } else {
-            *times.entry(one).or_default() += 1;
+            *counts.entry(entry).or_default() += 1;
         }
     }
     let mut forwarded = Vec::new();
-    for (one, count) in &times {
+    for (entry, count) in &counts {
         if 1 < *count {
-            refused.push(failed(
-                one,
+            rejected.push(error_result(
+                entry,
                 ErrorCode::INVALID_REQUEST,
                 "the topic is given more than once",
             ));
         } else {
-            forwarded.push(one.clone());
+            forwarded.push(entry.clone());
         }
     }
-    (refused, forwarded)
+    (rejected, forwarded)
 }
 
-async fn forward(call: &Call, timeout_ms: i32, asked: &[Asked]) -> DeleteTopicsResponse {
-    let reference = |one: &Asked| v1::TopicRef {
-        topic: Some(match &one.name {
+async fn forward(
+    ctx: &RequestContext,
+    timeout_ms: i32,
+    requested: &[RequestedTopic],
+) -> DeleteTopicsResponse {
+    let reference = |entry: &RequestedTopic| v1::TopicRef {
+        topic: Some(match &entry.name {
             Some(name) => v1::topic_ref::Topic::Name(name.clone()),
-            None => v1::topic_ref::Topic::Id(one.id.to_string()),
+            None => v1::topic_ref::Topic::Id(entry.id.to_string()),
         }),
     };
     let command = v1::DeleteTopicsRequest {
-        strict_quota: call.version >= ApiVersion(5),
-        caller: Some(call.caller()),
-        topics: asked.iter().map(reference).collect(),
+        strict_quota: ctx.version >= ApiVersion(5),
+        caller: Some(ctx.caller()),
+        topics: requested.iter().map(reference).collect(),
         timeout_ms,
     };
-    let all = |code: ErrorCode, why: &str| DeleteTopicsResponse {
-        responses: asked.iter().map(|one| failed(one, code, why)).collect(),
+    let all = |code: ErrorCode, reason: &str| DeleteTopicsResponse {
+        responses: requested
+            .iter()
+            .map(|entry| error_result(entry, code, reason))
+            .collect(),
         ..Default::default()
     };
-    let reply = match call.node.forward(command, timeout_ms).await {
+    let reply = match ctx.node.forward(command, timeout_ms).await {
         Ok(reply) => reply,
-        Err(error) => return all(errors::of_unforwarded(error), &error.to_string()),
+        Err(error) => return all(errors::code_for_forward_error(error), &error.to_string()),
     };
     if let Some(refusal) = &reply.refusal {
-        return all(errors::of_refusal(refusal), &refusal.message);
+        return all(errors::code_for_refusal(refusal), &refusal.message);
     }
-    call.node.until_visible(reply.visible_at, timeout_ms).await;
+    ctx.node.wait_until_visible(reply.visible_at, timeout_ms).await;
     DeleteTopicsResponse {
         throttle_time_ms: reply.throttle_ms,
-        responses: reply.topics.into_iter().map(outcome).collect(),
+        responses: reply.topics.into_iter().map(to_result).collect(),
     }
 }
 
-fn outcome(result: v1::DeleteTopicResult) -> DeletableTopicResult {
-    let one = Asked {
+fn to_result(result: v1::DeleteTopicResult) -> DeletableTopicResult {
+    let entry = RequestedTopic {
         name: result.name,
         id: result
             .topic_id
@@ -140,29 +147,29 @@ fn outcome(result: v1::DeleteTopicResult) -> DeletableTopicResult {
             .unwrap_or(Uuid::ZERO),
     };
     match result.refused {
-        Some(refusal) => failed(&one, errors::of_refusal(&refusal), &refusal.message),
+        Some(refusal) => error_result(&entry, errors::code_for_refusal(&refusal), &refusal.message),
         None => DeletableTopicResult {
-            name: one.name,
-            topic_id: one.id,
+            name: entry.name,
+            topic_id: entry.id,
             ..Default::default()
         },
     }
 }
 
-fn failed(one: &Asked, code: ErrorCode, message: &str) -> DeletableTopicResult {
+fn error_result(entry: &RequestedTopic, code: ErrorCode, message: &str) -> DeletableTopicResult {
     DeletableTopicResult {
-        name: one.name.clone(),
-        topic_id: one.id,
+        name: entry.name.clone(),
+        topic_id: entry.id,
         error_code: code,
-        error_message: errors::text(code, message),
+        error_message: errors::error_message(code, message),
     }
 }
 
-impl Refusable for DeleteTopicsRequest {
-    fn refused(&self, call: &Call, code: ErrorCode) -> Option<DeleteTopicsResponse> {
-        let responses = asked(call, self)
+impl ErrorResponse for DeleteTopicsRequest {
+    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<DeleteTopicsResponse> {
+        let responses = requested_topics(ctx, self)
             .iter()
-            .map(|one| failed(one, code, "the request failed"))
+            .map(|entry| error_result(entry, code, "the request failed"))
             .collect();
         Some(DeleteTopicsResponse {
             responses,

@@ -12,58 +12,61 @@ use wire::messages::describe_topic_partitions::{
     DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::operations;
-use crate::handlers::partitions::{self, KnowsListenerErrors, Leadership};
+use crate::handlers::partitions::{self, LeaderStatus, SupportsListenerNotFound};
 use crate::handlers::topic_names;
 
 /// Answers the request.
-pub fn answer(call: &Call, request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
-    let names = asked(call, request);
-    let Ok(start) = start(request, &names) else {
-        return refusal(request, ErrorCode::INVALID_REQUEST);
+pub fn handle(
+    ctx: &RequestContext,
+    request: &DescribeTopicPartitionsRequest,
+) -> DescribeTopicPartitionsResponse {
+    let names = requested_names(ctx, request);
+    let Ok(start) = validate_cursor(request, &names) else {
+        return error_response(request, ErrorCode::INVALID_REQUEST);
     };
-    let configured = i32::try_from(call.node.settings.limits.described_partitions_max).unwrap_or(i32::MAX);
-    let mut left = usize::try_from(request.response_partition_limit.min(configured).max(1)).unwrap_or(1);
+    let configured = i32::try_from(ctx.node.settings.limits.described_partitions_max).unwrap_or(i32::MAX);
+    let mut remaining = usize::try_from(request.response_partition_limit.min(configured).max(1)).unwrap_or(1);
     let mut response = DescribeTopicPartitionsResponse::default();
-    let mut hidden = Vec::new();
+    let mut unauthorized = Vec::new();
     for name in names
         .iter()
         .filter(|name| start.is_none_or(|cursor| cursor.topic_name <= **name))
     {
         // Asked for all, he is told of those that he may see; whom he names himself he is refused, there or not.
         if request.topics.is_empty() {
-            if !call.might(Operation::Describe, ResourceType::Topic, name) {
+            if !ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, name) {
                 continue;
             }
-        } else if !call.may(Operation::Describe, ResourceType::Topic, name) {
-            hidden.push(refused(name.clone(), ErrorCode::TOPIC_AUTHORIZATION_FAILED));
+        } else if !ctx.authorize(Operation::Describe, ResourceType::Topic, name) {
+            unauthorized.push(topic_error(name.clone(), ErrorCode::TOPIC_AUTHORIZATION_FAILED));
             continue;
         }
         let first = start
             .filter(|cursor| cursor.topic_name == *name)
             .map_or(0, |cursor| cursor.partition_index);
-        if left == 0 {
+        if remaining == 0 {
             response.next_cursor = Some(Cursor {
                 topic_name: name.clone(),
                 partition_index: first,
             });
             break;
         }
-        let Some(topic) = call.image.topic_by_name(name) else {
-            response.topics.push(unknown(call, name));
+        let Some(topic) = ctx.image.topic_by_name(name) else {
+            response.topics.push(unknown_topic(ctx, name));
             continue;
         };
         let partitions: Vec<_> = topic
             .partitions
             .iter()
             .skip_while(|(index, _)| index.0 < first)
-            .take(left)
-            .map(|(index, partition)| described(call, index.0, partition))
+            .take(remaining)
+            .map(|(index, partition)| describe_partition(ctx, index.0, partition))
             .collect();
-        left -= partitions.len();
+        remaining -= partitions.len();
         let next = first.saturating_add(i32::try_from(partitions.len()).unwrap_or(i32::MAX));
-        response.topics.push(of_topic(call, topic, partitions));
+        response.topics.push(topic_response(ctx, topic, partitions));
         if usize::try_from(next).is_ok_and(|next| next < topic.partitions.len()) {
             response.next_cursor = Some(Cursor {
                 topic_name: name.clone(),
@@ -72,36 +75,36 @@ pub fn answer(call: &Call, request: &DescribeTopicPartitionsRequest) -> Describe
             break;
         }
     }
-    response.topics.extend(hidden);
+    response.topics.extend(unauthorized);
     response
 }
 
 /// The names asked for, sorted; all when none is given.
-fn asked(call: &Call, request: &DescribeTopicPartitionsRequest) -> BTreeSet<String> {
+fn requested_names(ctx: &RequestContext, request: &DescribeTopicPartitionsRequest) -> BTreeSet<String> {
     if request.topics.is_empty() {
-        return call.image.topic_names.keys().cloned().collect();
+        return ctx.image.topic_names.keys().cloned().collect();
     }
     request.topics.iter().map(|topic| topic.name.clone()).collect()
 }
 
-struct BadCursor;
+struct InvalidCursor;
 
-fn start<'a>(
+fn validate_cursor<'a>(
     request: &'a DescribeTopicPartitionsRequest,
     names: &BTreeSet<String>,
-) -> Result<Option<&'a Cursor>, BadCursor> {
+) -> Result<Option<&'a Cursor>, InvalidCursor> {
     let Some(cursor) = &request.cursor else {
         return Ok(None);
     };
     let listed = request.topics.is_empty() || names.contains(&cursor.topic_name);
     if cursor.partition_index < 0 || !listed {
-        Err(BadCursor)
+        Err(InvalidCursor)
     } else {
         Ok(Some(cursor))
     }
 }
 
-fn unknown(call: &Call, name: &str) -> DescribeTopicPartitionsResponseTopic {
+fn unknown_topic(ctx: &RequestContext, name: &str) -> DescribeTopicPartitionsResponseTopic {
     let code = if topic_names::is_valid(name) {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
     } else {
@@ -111,13 +114,13 @@ fn unknown(call: &Call, name: &str) -> DescribeTopicPartitionsResponseTopic {
         error_code: code,
         name: Some(name.to_owned()),
         is_internal: topic_names::is_internal(name),
-        topic_authorized_operations: operations::of(call, ResourceType::Topic, name),
+        topic_authorized_operations: operations::for_resource(ctx, ResourceType::Topic, name),
         ..Default::default()
     }
 }
 
-fn of_topic(
-    call: &Call,
+fn topic_response(
+    ctx: &RequestContext,
     topic: &Topic,
     partitions: Vec<DescribeTopicPartitionsResponsePartition>,
 ) -> DescribeTopicPartitionsResponseTopic {
@@ -127,31 +130,35 @@ fn of_topic(
         topic_id: topic.id.0,
         is_internal: topic_names::is_internal(&topic.name),
         partitions,
-        topic_authorized_operations: operations::of(call, ResourceType::Topic, &topic.name),
+        topic_authorized_operations: operations::for_resource(ctx, ResourceType::Topic, &topic.name),
     }
 }
 
-fn described(call: &Call, index: i32, partition: &Partition) -> DescribeTopicPartitionsResponsePartition {
-    let leadership = partitions::leadership(&call.image, &call.listener, partition);
+fn describe_partition(
+    ctx: &RequestContext,
+    index: i32,
+    partition: &Partition,
+) -> DescribeTopicPartitionsResponsePartition {
+    let leader_status = partitions::leader_status(&ctx.image, &ctx.listener, partition);
     // A partition without a leader is no error here, unlike in Metadata.
-    let error_code = match leadership {
-        Leadership::Nobody => ErrorCode::NONE,
-        other => partitions::leadership_code(other, KnowsListenerErrors::Yes),
+    let error_code = match leader_status {
+        LeaderStatus::NoLeader => ErrorCode::NONE,
+        other => partitions::code_for_leader_status(other, SupportsListenerNotFound::Yes),
     };
     // Kafka keeps them as a set, which its tools print by number.
-    let mut eligible = partitions::ids(&partition.elr);
-    eligible.sort_unstable();
+    let mut elr = partitions::broker_ids(&partition.elr);
+    elr.sort_unstable();
     DescribeTopicPartitionsResponsePartition {
         error_code,
         partition_index: index,
-        leader_id: match leadership {
-            Leadership::At(leader) => leader.0,
-            Leadership::Nobody | Leadership::Unreachable(_) => -1,
+        leader_id: match leader_status {
+            LeaderStatus::Available(leader) => leader.0,
+            LeaderStatus::NoLeader | LeaderStatus::Unreachable(_) => -1,
         },
         leader_epoch: partition.leader_epoch.0,
-        replica_nodes: partitions::ids(&partition.replicas),
-        isr_nodes: partitions::ids(&partition.isr),
-        eligible_leader_replicas: Some(eligible),
+        replica_nodes: partitions::broker_ids(&partition.replicas),
+        isr_nodes: partitions::broker_ids(&partition.isr),
+        eligible_leader_replicas: Some(elr),
         last_known_elr: Some(
             partition
                 .last_known_leader
@@ -159,11 +166,11 @@ fn described(call: &Call, index: i32, partition: &Partition) -> DescribeTopicPar
                 .map(|leader| leader.0)
                 .collect(),
         ),
-        offline_replicas: partitions::offline_replicas(&call.image, &call.listener, partition),
+        offline_replicas: partitions::offline_replicas(&ctx.image, &ctx.listener, partition),
     }
 }
 
-fn refused(name: String, error_code: ErrorCode) -> DescribeTopicPartitionsResponseTopic {
+fn topic_error(name: String, error_code: ErrorCode) -> DescribeTopicPartitionsResponseTopic {
     DescribeTopicPartitionsResponseTopic {
         error_code,
         name: Some(name),
@@ -172,19 +179,22 @@ fn refused(name: String, error_code: ErrorCode) -> DescribeTopicPartitionsRespon
 }
 
 /// Only of topics that the request names: the others need not be his to know.
-fn refusal(request: &DescribeTopicPartitionsRequest, code: ErrorCode) -> DescribeTopicPartitionsResponse {
+fn error_response(
+    request: &DescribeTopicPartitionsRequest,
+    code: ErrorCode,
+) -> DescribeTopicPartitionsResponse {
     let topics = request
         .topics
         .iter()
-        .map(|topic| refused(topic.name.clone(), code));
+        .map(|topic| topic_error(topic.name.clone(), code));
     DescribeTopicPartitionsResponse {
         topics: topics.collect(),
         ..Default::default()
     }
 }
 
-impl Refusable for DescribeTopicPartitionsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DescribeTopicPartitionsResponse> {
-        Some(refusal(self, code))
+impl ErrorResponse for DescribeTopicPartitionsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeTopicPartitionsResponse> {
+        Some(error_response(self, code))
     }
 }

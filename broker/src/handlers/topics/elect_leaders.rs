@@ -9,47 +9,47 @@ use wire::messages::elect_leaders::{
 };
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
 /// First version that says which election is meant; before it, leadership goes back to preferred replicas.
-const WITH_KINDS: i16 = 1;
+const ELECTION_TYPE_MIN_VERSION: i16 = 1;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: ElectLeadersRequest) -> ElectLeadersResponse {
+pub async fn handle(ctx: RequestContext, request: ElectLeadersRequest) -> ElectLeadersResponse {
     let kind = match request.election_type {
-        _ if call.version.0 < WITH_KINDS => v1::ElectionKind::Preferred,
+        _ if ctx.version.0 < ELECTION_TYPE_MIN_VERSION => v1::ElectionKind::Preferred,
         PREFERRED => v1::ElectionKind::Preferred,
         UNCLEAN => v1::ElectionKind::Unclean,
-        odd => {
-            let why = format!("there is no election type {odd}");
-            return all(&request, ErrorCode::INVALID_REQUEST, Some(&why));
+        unknown => {
+            let reason = format!("there is no election type {unknown}");
+            return error_response(&request, ErrorCode::INVALID_REQUEST, Some(&reason));
         }
     };
     let command = v1::ElectLeadersRequest {
-        caller: Some(call.caller()),
+        caller: Some(ctx.caller()),
         kind: kind.into(),
-        partitions: named(&request).map(|partitions| v1::ElectedPartitions { partitions }),
+        partitions: requested_partitions(&request).map(|partitions| v1::ElectedPartitions { partitions }),
         timeout_ms: request.timeout_ms,
     };
-    let reply = match call.node.forward(command, request.timeout_ms).await {
+    let reply = match ctx.node.forward(command, request.timeout_ms).await {
         Ok(reply) => reply,
         Err(error) => {
-            let code = errors::of_unforwarded(error);
+            let code = errors::code_for_forward_error(error);
             // Out of time, Kafka says nothing more (R0.4).
-            let why = Some(error.to_string()).filter(|_| code != errors::OUT_OF_TIME);
-            return all(&request, code, why.as_deref());
+            let reason = Some(error.to_string()).filter(|_| code != errors::TIMED_OUT);
+            return error_response(&request, code, reason.as_deref());
         }
     };
     if let Some(refusal) = &reply.refusal {
-        let code = errors::of_refusal(refusal);
+        let code = errors::code_for_refusal(refusal);
         // Out of time, Kafka says nothing more (R0.4).
-        let why = Some(refusal.message.as_str()).filter(|_| code != errors::OUT_OF_TIME);
-        return all(&request, code, why);
+        let reason = Some(refusal.message.as_str()).filter(|_| code != errors::TIMED_OUT);
+        return error_response(&request, code, reason);
     }
-    call.node
-        .until_visible(reply.visible_at, request.timeout_ms)
+    ctx.node
+        .wait_until_visible(reply.visible_at, request.timeout_ms)
         .await;
     let results = reply.elections.into_iter().map(|election| {
         let partition = election.partition.unwrap_or_default();
@@ -61,7 +61,7 @@ pub async fn answer(call: Call, request: ElectLeadersRequest) -> ElectLeadersRes
             },
             Some(refusal) => PartitionResult {
                 partition_id: partition.partition,
-                error_code: errors::of_refusal(refusal),
+                error_code: errors::code_for_refusal(refusal),
                 error_message: Some(refusal.message.clone()),
             },
         };
@@ -73,7 +73,7 @@ pub async fn answer(call: Call, request: ElectLeadersRequest) -> ElectLeadersRes
     }
 }
 
-fn named(request: &ElectLeadersRequest) -> Option<Vec<v1::NamedPartition>> {
+fn requested_partitions(request: &ElectLeadersRequest) -> Option<Vec<v1::NamedPartition>> {
     let topics = request.topic_partitions.as_ref()?;
     let named = topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|partition| v1::NamedPartition {
@@ -87,30 +87,37 @@ fn named(request: &ElectLeadersRequest) -> Option<Vec<v1::NamedPartition>> {
 /// Results of one topic stand together, topics in the order in which they first come.
 fn by_topic(results: impl Iterator<Item = (String, PartitionResult)>) -> Vec<ReplicaElectionResult> {
     let mut topics: Vec<ReplicaElectionResult> = Vec::new();
-    let mut places = std::collections::BTreeMap::new();
+    let mut indexes = std::collections::BTreeMap::new();
     for (topic, result) in results {
-        let place = *places.entry(topic.clone()).or_insert_with(|| {
+        let index = *indexes.entry(topic.clone()).or_insert_with(|| {
             topics.push(ReplicaElectionResult {
                 topic,
                 ..Default::default()
             });
             topics.len() - 1
         });
-        topics[place].partition_result.push(result);
+        topics[index].partition_result.push(result);
     }
     topics
 }
 
 /// The whole request failed: said at the top and of every partition.
-fn all(request: &ElectLeadersRequest, code: ErrorCode, why: Option<&str>) -> ElectLeadersResponse {
-    let results = named(request).unwrap_or_default().into_iter().map(|partition| {
-        let result = PartitionResult {
-            partition_id: partition.partition,
-            error_code: code,
-            error_message: why.map(str::to_owned),
-        };
-        (partition.topic, result)
-    });
+fn error_response(
+    request: &ElectLeadersRequest,
+    code: ErrorCode,
+    reason: Option<&str>,
+) -> ElectLeadersResponse {
+    let results = requested_partitions(request)
+        .unwrap_or_default()
+        .into_iter()
+        .map(|partition| {
+            let result = PartitionResult {
+                partition_id: partition.partition,
+                error_code: code,
+                error_message: reason.map(str::to_owned),
+            };
+            (partition.topic, result)
+        });
     ElectLeadersResponse {
         error_code: code,
         replica_election_results: by_topic(results),
@@ -118,9 +125,9 @@ fn all(request: &ElectLeadersRequest, code: ErrorCode, why: Option<&str>) -> Ele
     }
 }
 
-impl Refusable for ElectLeadersRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<ElectLeadersResponse> {
-        Some(all(self, code, Some("the request failed")))
+impl ErrorResponse for ElectLeadersRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ElectLeadersResponse> {
+        Some(error_response(self, code, Some("the request failed")))
     }
 }
 

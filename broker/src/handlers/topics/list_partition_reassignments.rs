@@ -15,26 +15,26 @@ use wire::messages::list_partition_reassignments::{
 
 use crate::controllers::status;
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// Answers the request.
-pub async fn answer(call: Call, request: Request) -> Response {
-    if !call.may_on_cluster(Operation::Describe) {
+pub async fn handle(ctx: RequestContext, request: Request) -> Response {
+    if !ctx.authorize_cluster(Operation::Describe) {
         return response(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let Ok(active) = status::of_the_active(&call.node.controllers).await else {
-        return response(errors::OUT_OF_TIME);
+    let Ok(active) = status::query_active(&ctx.node.controllers).await else {
+        return response(errors::TIMED_OUT);
     };
-    call.node
-        .until_visible(active.committed_end, request.timeout_ms)
+    ctx.node
+        .wait_until_visible(active.committed_end, request.timeout_ms)
         .await;
-    let image = call.renewed().image;
+    let image = ctx.with_latest_image().image;
     if image.next_offset.0 < active.committed_end {
-        return response(errors::OUT_OF_TIME);
+        return response(errors::TIMED_OUT);
     }
-    let mut asked: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
+    let mut requested: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
     for topic in request.topics.iter().flatten() {
-        asked
+        requested
             .entry(&topic.name)
             .or_default()
             .extend(&topic.partition_indexes);
@@ -45,7 +45,7 @@ pub async fn answer(call: Call, request: Request) -> Response {
             .values()
             .filter_map(|topic| ongoing(topic, None))
             .collect(),
-        Some(_) => asked
+        Some(_) => requested
             .iter()
             .filter_map(|(name, only)| ongoing(image.topic_by_name(name)?, Some(only)))
             .collect(),
@@ -81,8 +81,8 @@ fn response(error_code: ErrorCode) -> Response {
     }
 }
 
-impl Refusable for Request {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<Response> {
+impl ErrorResponse for Request {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<Response> {
         Some(response(code))
     }
 }

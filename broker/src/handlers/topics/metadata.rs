@@ -14,51 +14,51 @@ use wire::messages::metadata::{
 };
 
 use super::auto_create;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::operations;
-use crate::handlers::partitions::{self, KnowsListenerErrors, Leadership};
+use crate::handlers::partitions::{self, LeaderStatus, SupportsListenerNotFound};
 use crate::handlers::topic_names;
 
 /// Answers the request.
-pub fn answer(call: &Call, request: &MetadataRequest) -> MetadataResponse {
-    let v = call.version.0;
-    if let Some(refused) = ids_before_their_version(v, request) {
+pub fn handle(ctx: &RequestContext, request: &MetadataRequest) -> MetadataResponse {
+    let version = ctx.version.0;
+    if let Some(rejected) = reject_unsupported_ids(version, request) {
         return MetadataResponse {
-            topics: refused,
-            ..frame(call, request)
+            topics: rejected,
+            ..base_response(ctx, request)
         };
     }
-    let asked = match &request.topics {
+    let requested = match &request.topics {
         None => None,
-        Some(topics) if v == 0 && topics.is_empty() => None,
+        Some(topics) if version == 0 && topics.is_empty() => None,
         Some(topics) => Some(topics),
     };
-    let topics = match asked {
-        None => call
+    let topics = match requested {
+        None => ctx
             .image
             .topic_names
             .iter()
-            .filter(|(name, _)| call.might(Operation::Describe, ResourceType::Topic, name))
-            .filter_map(|(name, _)| known(call, request, name))
+            .filter(|(name, _)| ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, name))
+            .filter_map(|(name, _)| describe_if_exists(ctx, request, name))
             .collect(),
-        Some(topics) if topics.iter().any(|topic| !topic.topic_id.is_zero()) => by_id(call, request, topics),
-        Some(topics) => by_name(call, request, topics),
+        Some(topics) if topics.iter().any(|topic| !topic.topic_id.is_zero()) => by_id(ctx, request, topics),
+        Some(topics) => by_name(ctx, request, topics),
     };
     MetadataResponse {
         topics,
-        ..frame(call, request)
+        ..base_response(ctx, request)
     }
 }
 
 /// Everything but the topics.
-fn frame(call: &Call, request: &MetadataRequest) -> MetadataResponse {
-    let brokers = call
+fn base_response(ctx: &RequestContext, request: &MetadataRequest) -> MetadataResponse {
+    let brokers = ctx
         .image
         .brokers
         .iter()
         .filter(|(_, broker)| !broker.fenced)
         .filter_map(|(id, broker)| {
-            let endpoint = broker.endpoint(&call.listener)?;
+            let endpoint = broker.endpoint(&ctx.listener)?;
             Some(MetadataResponseBroker {
                 node_id: id.0,
                 host: endpoint.host.clone(),
@@ -69,21 +69,22 @@ fn frame(call: &Call, request: &MetadataRequest) -> MetadataResponse {
         .collect();
     MetadataResponse {
         brokers,
-        cluster_id: Some(call.cluster_id().to_owned()),
-        controller_id: call.any_live_broker(),
+        cluster_id: Some(ctx.cluster_id().to_owned()),
+        controller_id: ctx.any_live_broker(),
         cluster_authorized_operations: if request.include_cluster_authorized_operations {
-            operations::of_cluster(call)
+            operations::for_cluster(ctx)
         } else {
-            operations::NOT_ASKED
+            operations::OMITTED
         },
         ..Default::default()
     }
 }
 
 /// Versions 10 and 11 have the id's field but may not use it.
-fn ids_before_their_version(v: i16, request: &MetadataRequest) -> Option<Vec<MetadataResponseTopic>> {
+fn reject_unsupported_ids(version: i16, request: &MetadataRequest) -> Option<Vec<MetadataResponseTopic>> {
     let topics = request.topics.as_ref()?;
-    let early = (10..=11).contains(&v) && topics.iter().any(|t| t.name.is_none() || !t.topic_id.is_zero());
+    let early =
+        (10..=11).contains(&version) && topics.iter().any(|t| t.name.is_none() || !t.topic_id.is_zero());
     early.then(|| {
         topics
             .iter()
@@ -98,7 +99,7 @@ fn ids_before_their_version(v: i16, request: &MetadataRequest) -> Option<Vec<Met
 }
 
 fn by_id(
-    call: &Call,
+    ctx: &RequestContext,
     request: &MetadataRequest,
     topics: &[MetadataRequestTopic],
 ) -> Vec<MetadataResponseTopic> {
@@ -107,42 +108,42 @@ fn by_id(
         .map(|topic| topic.topic_id)
         .filter(|id| !id.is_zero())
         .collect();
-    let refused = |id, error_code| MetadataResponseTopic {
+    let rejected = |id, error_code| MetadataResponseTopic {
         error_code,
         name: None,
         topic_id: id,
-        topic_authorized_operations: operations::NOT_ASKED,
+        topic_authorized_operations: operations::OMITTED,
         ..Default::default()
     };
     ids.into_iter()
-        .map(|id| match call.image.topics.get(&TopicId(id)) {
-            Some(topic) if call.may(Operation::Describe, ResourceType::Topic, &topic.name) => {
-                described(call, request, topic)
+        .map(|id| match ctx.image.topics.get(&TopicId(id)) {
+            Some(topic) if ctx.authorize(Operation::Describe, ResourceType::Topic, &topic.name) => {
+                describe_topic(ctx, request, topic)
             }
             // That there is a topic of this id is no secret; its name is.
-            Some(_) => refused(id, ErrorCode::TOPIC_AUTHORIZATION_FAILED),
-            None => refused(id, ErrorCode::UNKNOWN_TOPIC_ID),
+            Some(_) => rejected(id, ErrorCode::TOPIC_AUTHORIZATION_FAILED),
+            None => rejected(id, ErrorCode::UNKNOWN_TOPIC_ID),
         })
         .collect()
 }
 
 fn by_name(
-    call: &Call,
+    ctx: &RequestContext,
     request: &MetadataRequest,
     topics: &[MetadataRequestTopic],
 ) -> Vec<MetadataResponseTopic> {
     // A null name without an id is a request that means nothing. Kafka's own handler crashes on it.
     if topics.iter().any(|topic| topic.name.is_none()) {
-        return refusal(request, call, ErrorCode::UNKNOWN_SERVER_ERROR).topics;
+        return error_response(request, ctx, ErrorCode::UNKNOWN_SERVER_ERROR).topics;
     }
     let names: BTreeSet<&str> = topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
-    let may_describe = |name: &&str| call.may(Operation::Describe, ResourceType::Topic, name);
-    let (open, mut forbidden): (Vec<&str>, Vec<&str>) = names.into_iter().partition(may_describe);
+    let can_describe = |name: &&str| ctx.authorize(Operation::Describe, ResourceType::Topic, name);
+    let (authorized, mut unauthorized): (Vec<&str>, Vec<&str>) = names.into_iter().partition(can_describe);
     let mut missing = Vec::new();
-    let mut answered: Vec<MetadataResponseTopic> = open
+    let mut responses: Vec<MetadataResponseTopic> = authorized
         .into_iter()
         .filter_map(|name| {
-            let found = known(call, request, name);
+            let found = describe_if_exists(ctx, request, name);
             if found.is_none() {
                 missing.push(name);
             }
@@ -150,26 +151,26 @@ fn by_name(
         })
         .collect();
     let create =
-        call.node.settings.topics.auto_create && (request.allow_auto_topic_creation || call.version.0 < 4);
+        ctx.node.settings.topics.auto_create && (request.allow_auto_topic_creation || ctx.version.0 < 4);
     if create && !missing.is_empty() {
-        let may_create_all = call.might_on_cluster(Operation::Create);
-        let may_create =
-            |name: &&str| may_create_all || call.may(Operation::Create, ResourceType::Topic, name);
-        let (creatable, not_creatable): (Vec<&str>, Vec<&str>) = missing.into_iter().partition(may_create);
+        let can_create_any = ctx.authorize_cluster_quietly(Operation::Create);
+        let can_create =
+            |name: &&str| can_create_any || ctx.authorize(Operation::Create, ResourceType::Topic, name);
+        let (creatable, not_creatable): (Vec<&str>, Vec<&str>) = missing.into_iter().partition(can_create);
         let valid = creatable
             .iter()
             .copied()
             .filter(|name| topic_names::is_valid(name));
-        auto_create::ask_for(call, valid);
+        auto_create::create_topics(ctx, valid);
         missing = creatable;
-        forbidden.extend(not_creatable);
+        unauthorized.extend(not_creatable);
     }
-    answered.extend(missing.into_iter().map(|name| absent(call, request, name)));
-    answered.extend(forbidden.into_iter().map(hidden));
-    answered
+    responses.extend(missing.into_iter().map(|name| unknown_topic(ctx, request, name)));
+    responses.extend(unauthorized.into_iter().map(unauthorized_topic));
+    responses
 }
 
-fn absent(call: &Call, request: &MetadataRequest, name: &str) -> MetadataResponseTopic {
+fn unknown_topic(ctx: &RequestContext, request: &MetadataRequest, name: &str) -> MetadataResponseTopic {
     MetadataResponseTopic {
         error_code: if topic_names::is_valid(name) {
             ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
@@ -178,36 +179,40 @@ fn absent(call: &Call, request: &MetadataRequest, name: &str) -> MetadataRespons
         },
         name: Some(name.to_owned()),
         is_internal: topic_names::is_internal(name),
-        topic_authorized_operations: topic_operations(call, request, name),
+        topic_authorized_operations: topic_operations(ctx, request, name),
         ..Default::default()
     }
 }
 
 /// What is said of a topic that the client may not see, whether there is one or not.
-fn hidden(name: &str) -> MetadataResponseTopic {
+fn unauthorized_topic(name: &str) -> MetadataResponseTopic {
     MetadataResponseTopic {
         error_code: ErrorCode::TOPIC_AUTHORIZATION_FAILED,
         name: Some(name.to_owned()),
-        topic_authorized_operations: operations::NOT_ASKED,
+        topic_authorized_operations: operations::OMITTED,
         ..Default::default()
     }
 }
 
-fn topic_operations(call: &Call, request: &MetadataRequest, name: &str) -> i32 {
+fn topic_operations(ctx: &RequestContext, request: &MetadataRequest, name: &str) -> i32 {
     if request.include_topic_authorized_operations {
-        operations::of(call, ResourceType::Topic, name)
+        operations::for_resource(ctx, ResourceType::Topic, name)
     } else {
-        operations::NOT_ASKED
+        operations::OMITTED
     }
 }
 
-fn known(call: &Call, request: &MetadataRequest, name: &str) -> Option<MetadataResponseTopic> {
-    call.image
+fn describe_if_exists(
+    ctx: &RequestContext,
+    request: &MetadataRequest,
+    name: &str,
+) -> Option<MetadataResponseTopic> {
+    ctx.image
         .topic_by_name(name)
-        .map(|topic| described(call, request, topic))
+        .map(|topic| describe_topic(ctx, request, topic))
 }
 
-fn described(call: &Call, request: &MetadataRequest, topic: &Topic) -> MetadataResponseTopic {
+fn describe_topic(ctx: &RequestContext, request: &MetadataRequest, topic: &Topic) -> MetadataResponseTopic {
     MetadataResponseTopic {
         error_code: ErrorCode::NONE,
         name: Some(topic.name.clone()),
@@ -216,49 +221,49 @@ fn described(call: &Call, request: &MetadataRequest, topic: &Topic) -> MetadataR
         partitions: topic
             .partitions
             .iter()
-            .map(|(index, partition)| described_partition(call, index.0, partition))
+            .map(|(index, partition)| describe_partition(ctx, index.0, partition))
             .collect(),
-        topic_authorized_operations: topic_operations(call, request, &topic.name),
+        topic_authorized_operations: topic_operations(ctx, request, &topic.name),
     }
 }
 
-fn described_partition(call: &Call, index: i32, partition: &Partition) -> MetadataResponsePartition {
-    let v = call.version.0;
-    let knows = if v < 6 {
-        KnowsListenerErrors::No
+fn describe_partition(ctx: &RequestContext, index: i32, partition: &Partition) -> MetadataResponsePartition {
+    let version = ctx.version.0;
+    let supports = if version < 6 {
+        SupportsListenerNotFound::No
     } else {
-        KnowsListenerErrors::Yes
+        SupportsListenerNotFound::Yes
     };
-    let leadership = partitions::leadership(&call.image, &call.listener, partition);
-    let offline = partitions::offline_replicas(&call.image, &call.listener, partition);
-    let mut code = partitions::leadership_code(leadership, knows);
-    let (mut replicas, mut in_sync) = (
-        partitions::ids(&partition.replicas),
-        partitions::ids(&partition.isr),
+    let leader_status = partitions::leader_status(&ctx.image, &ctx.listener, partition);
+    let offline = partitions::offline_replicas(&ctx.image, &ctx.listener, partition);
+    let mut code = partitions::code_for_leader_status(leader_status, supports);
+    let (mut replicas, mut isr) = (
+        partitions::broker_ids(&partition.replicas),
+        partitions::broker_ids(&partition.isr),
     );
-    if v == 0 {
+    if version == 0 {
         // Version 0 lists only live nodes and says that some are missing.
         if code == ErrorCode::NONE && !offline.is_empty() {
             code = ErrorCode::REPLICA_NOT_AVAILABLE;
         }
         replicas.retain(|id| !offline.contains(id));
-        in_sync.retain(|id| !offline.contains(id));
+        isr.retain(|id| !offline.contains(id));
     }
     MetadataResponsePartition {
         error_code: code,
         partition_index: index,
-        leader_id: match leadership {
-            Leadership::At(leader) => leader.0,
-            Leadership::Nobody | Leadership::Unreachable(_) => -1,
+        leader_id: match leader_status {
+            LeaderStatus::Available(leader) => leader.0,
+            LeaderStatus::NoLeader | LeaderStatus::Unreachable(_) => -1,
         },
         leader_epoch: partition.leader_epoch.0,
         replica_nodes: replicas,
-        isr_nodes: in_sync,
+        isr_nodes: isr,
         offline_replicas: offline,
     }
 }
 
-fn refusal(request: &MetadataRequest, call: &Call, code: ErrorCode) -> MetadataResponse {
+fn error_response(request: &MetadataRequest, ctx: &RequestContext, code: ErrorCode) -> MetadataResponse {
     let topics = request
         .topics
         .iter()
@@ -272,12 +277,12 @@ fn refusal(request: &MetadataRequest, call: &Call, code: ErrorCode) -> MetadataR
     MetadataResponse {
         topics: topics.collect(),
         error_code: code,
-        ..frame(call, request)
+        ..base_response(ctx, request)
     }
 }
 
-impl Refusable for MetadataRequest {
-    fn refused(&self, call: &Call, code: ErrorCode) -> Option<MetadataResponse> {
-        Some(refusal(self, call, code))
+impl ErrorResponse for MetadataRequest {
+    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<MetadataResponse> {
+        Some(error_response(self, ctx, code))
     }
 }

@@ -14,91 +14,104 @@ use wire::messages::add_partitions_to_txn::{
 
 use super::transaction;
 use crate::convert;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::{partitions, topic_names};
 use crate::transactions::verify;
 
 /// First version that knows PRODUCER_FENCED.
-const KNOWS_FENCED: i16 = 2;
+const PRODUCER_FENCED_MIN_VERSION: i16 = 2;
 /// First version that only brokers speak.
-const OF_BROKERS: i16 = 4;
+const BROKER_ONLY_MIN_VERSION: i16 = 4;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: AddPartitionsToTxnRequest) -> AddPartitionsToTxnResponse {
-    if call.version.0 < OF_BROKERS {
-        let asked = AddPartitionsToTxnTransaction {
+pub async fn handle(ctx: RequestContext, request: AddPartitionsToTxnRequest) -> AddPartitionsToTxnResponse {
+    if ctx.version.0 < BROKER_ONLY_MIN_VERSION {
+        let requested = AddPartitionsToTxnTransaction {
             transactional_id: request.v3_and_below_transactional_id,
             producer_id: request.v3_and_below_producer_id,
             producer_epoch: request.v3_and_below_producer_epoch,
             verify_only: false,
             topics: request.v3_and_below_topics,
         };
-        let results = match transaction::check_right(&call, Operation::Write, &asked.transactional_id) {
-            Ok(()) => one(&call, &asked).await.topic_results,
-            Err(code) => results(&asked.topics, std::iter::repeat(code)),
+        let results = match transaction::authorize(&ctx, Operation::Write, &requested.transactional_id) {
+            Ok(()) => handle_one(&ctx, &requested).await.topic_results,
+            Err(code) => results(&requested.topics, std::iter::repeat(code)),
         };
         return AddPartitionsToTxnResponse {
             results_by_topic_v3_and_below: results,
             ..Default::default()
         };
     }
-    if !call.may_as_any_broker() {
-        return refusal(&request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+    if !ctx.authorize_inter_broker() {
+        return error_response(&request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
     AddPartitionsToTxnResponse {
-        results_by_transaction: join_all(request.transactions.iter().map(|asked| one(&call, asked))).await,
+        results_by_transaction: join_all(
+            request
+                .transactions
+                .iter()
+                .map(|requested| handle_one(&ctx, requested)),
+        )
+        .await,
         ..Default::default()
     }
 }
 
-async fn one(call: &Call, asked: &AddPartitionsToTxnTransaction) -> AddPartitionsToTxnResult {
-    let checked: Vec<_> = asked.topics.iter().flat_map(|topic| check(call, topic)).collect();
+async fn handle_one(
+    ctx: &RequestContext,
+    requested: &AddPartitionsToTxnTransaction,
+) -> AddPartitionsToTxnResult {
+    let checked: Vec<_> = requested
+        .topics
+        .iter()
+        .flat_map(|topic| validate_partitions(ctx, topic))
+        .collect();
     let codes = if checked.iter().any(Result::is_err) {
         let code =
             |checked: Result<(), ErrorCode>| checked.err().unwrap_or(ErrorCode::OPERATION_NOT_ATTEMPTED);
         checked.into_iter().map(code).collect()
     } else {
-        let topics = asked.topics.iter();
+        let topics = requested.topics.iter();
         let add = AddPartitions {
-            producer: transaction::producer(asked.producer_id, asked.producer_epoch),
+            producer: transaction::producer(requested.producer_id, requested.producer_epoch),
             partitions: topics
-                .flat_map(|topic| convert::of_topic(&topic.name, &topic.partitions))
+                .flat_map(|topic| convert::topic_partitions(&topic.name, &topic.partitions))
                 .collect(),
-            mode: match (asked.verify_only, OF_BROKERS <= call.version.0) {
+            mode: match (requested.verify_only, BROKER_ONLY_MIN_VERSION <= ctx.version.0) {
                 (true, _) => AddMode::VerifyOnly,
                 (false, true) => AddMode::Add(TransactionVersion::Two),
                 (false, false) => AddMode::Add(TransactionVersion::Zero),
             },
         };
-        verify::add_here(
-            &call.node,
-            &call.image,
-            asked.transactional_id.as_str().into(),
+        verify::add_partitions_local(
+            &ctx.node,
+            &ctx.image,
+            requested.transactional_id.as_str().into(),
             add,
         )
         .await
     };
     let codes = codes
         .into_iter()
-        .map(|code| transaction::as_known(call, KNOWS_FENCED, code));
+        .map(|code| transaction::downgrade_error(ctx, PRODUCER_FENCED_MIN_VERSION, code));
     AddPartitionsToTxnResult {
-        transactional_id: asked.transactional_id.clone(),
-        topic_results: results(&asked.topics, codes),
+        transactional_id: requested.transactional_id.clone(),
+        topic_results: results(&requested.topics, codes),
     }
 }
 
 /// Of each partition. A leader has asked for its client's rights already, and adds `__consumer_offsets` too.
-fn check<'a>(
-    call: &'a Call,
+fn validate_partitions<'a>(
+    ctx: &'a RequestContext,
     topic: &'a AddPartitionsToTxnTopic,
 ) -> impl Iterator<Item = Result<(), ErrorCode>> {
-    let is_open = OF_BROKERS <= call.version.0
-        || (!topic_names::is_internal(&topic.name) && call.may_with_topic(Operation::Write, &topic.name));
-    let known = call.image.topic_by_name(&topic.name);
+    let is_authorized = BROKER_ONLY_MIN_VERSION <= ctx.version.0
+        || (!topic_names::is_internal(&topic.name) && ctx.authorize_topic(Operation::Write, &topic.name));
+    let found = ctx.image.topic_by_name(&topic.name);
     topic.partitions.iter().map(move |index| {
         match (
-            is_open,
-            known.and_then(|known| partitions::numbered(known, *index)),
+            is_authorized,
+            found.and_then(|found| partitions::by_index(found, *index)),
         ) {
             (false, _) => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
             (true, None) => Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
@@ -123,7 +136,7 @@ fn results(
     topics.iter().map(topic).collect()
 }
 
-fn refusal(request: &AddPartitionsToTxnRequest, error_code: ErrorCode) -> AddPartitionsToTxnResponse {
+fn error_response(request: &AddPartitionsToTxnRequest, error_code: ErrorCode) -> AddPartitionsToTxnResponse {
     AddPartitionsToTxnResponse {
         error_code,
         results_by_topic_v3_and_below: results(&request.v3_and_below_topics, std::iter::repeat(error_code)),
@@ -131,8 +144,8 @@ fn refusal(request: &AddPartitionsToTxnRequest, error_code: ErrorCode) -> AddPar
     }
 }
 
-impl Refusable for AddPartitionsToTxnRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<AddPartitionsToTxnResponse> {
-        Some(refusal(self, code))
+impl ErrorResponse for AddPartitionsToTxnRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<AddPartitionsToTxnResponse> {
+        Some(error_response(self, code))
     }
 }

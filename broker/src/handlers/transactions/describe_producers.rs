@@ -12,37 +12,37 @@ use wire::messages::describe_producers::{
 };
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::handlers::{partitions, topic_names};
 use crate::storage::event::Event;
 
 /// Answers the request. A partition that is named again is left out: its answer may be long.
-pub async fn answer(call: Call, request: DescribeProducersRequest) -> DescribeProducersResponse {
+pub async fn handle(ctx: RequestContext, request: DescribeProducersRequest) -> DescribeProducersResponse {
     let mut topics = Vec::with_capacity(request.topics.len());
     let mut named = std::collections::HashSet::new();
-    for asked in &request.topics {
-        let known = match known(&call, &asked.name) {
-            Ok(known) => known,
-            Err((code, why)) => {
-                topics.push(refused(asked, code, Some(why)));
+    for requested in &request.topics {
+        let resolved = match resolve_topic(&ctx, &requested.name) {
+            Ok(resolved) => resolved,
+            Err((code, reason)) => {
+                topics.push(topic_error(requested, code, Some(reason)));
                 continue;
             }
         };
         let mut partitions = Vec::new();
-        for &partition_index in asked
+        for &partition_index in requested
             .partition_indexes
             .iter()
-            .filter(|index| named.insert((known.id, **index)))
+            .filter(|index| named.insert((resolved.id, **index)))
         {
-            let found = producers(&call, known, partition_index).await;
+            let found = producers(&ctx, resolved, partition_index).await;
             partitions.push(PartitionResponse {
                 partition_index,
                 error_code: found.as_ref().err().copied().unwrap_or(ErrorCode::NONE),
                 error_message: None,
-                active_producers: found.into_iter().flatten().map(shown).collect(),
+                active_producers: found.into_iter().flatten().map(to_response).collect(),
             });
         }
-        let name = asked.name.clone();
+        let name = requested.name.clone();
         topics.push(TopicResponse { name, partitions });
     }
     DescribeProducersResponse {
@@ -51,37 +51,41 @@ pub async fn answer(call: Call, request: DescribeProducersRequest) -> DescribePr
     }
 }
 
-fn known<'a>(call: &'a Call, name: &str) -> Result<&'a Topic, (ErrorCode, &'static str)> {
+fn resolve_topic<'a>(ctx: &'a RequestContext, name: &str) -> Result<&'a Topic, (ErrorCode, &'static str)> {
     if !topic_names::is_valid(name) {
         return Err((ErrorCode::INVALID_TOPIC_EXCEPTION, "no topic can have this name"));
     }
-    if !call.may_with_topic(Operation::Read, name) {
+    if !ctx.authorize_topic(Operation::Read, name) {
         return Err((
             ErrorCode::TOPIC_AUTHORIZATION_FAILED,
             "the client may not read this topic",
         ));
     }
-    let known = call.image.topic_by_name(name).map(AsRef::as_ref);
-    known.ok_or((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic"))
+    let found = ctx.image.topic_by_name(name).map(AsRef::as_ref);
+    found.ok_or((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic"))
 }
 
-async fn producers(call: &Call, topic: &Topic, index: i32) -> Result<Vec<ActiveProducer>, ErrorCode> {
-    let state = partitions::numbered(topic, index).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
+async fn producers(
+    ctx: &RequestContext,
+    topic: &Topic,
+    index: i32,
+) -> Result<Vec<ActiveProducer>, ErrorCode> {
+    let state = partitions::by_index(topic, index).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     let id = PartitionId {
         topic: topic.id,
         index: PartitionIndex(index),
     };
-    let hosted = call
+    let handle = ctx
         .node
         .partitions
-        .find(id, state, call.node.id)
-        .map_err(errors::of_absence)?;
-    let (reply, answered) = oneshot::channel();
-    hosted.lane.send(Event::Producers(id, reply));
-    answered.await.map_err(|_| ErrorCode::NOT_LEADER_OR_FOLLOWER)
+        .find(id, state, ctx.node.id)
+        .map_err(errors::code_for_unavailable)?;
+    let (reply, receiver) = oneshot::channel();
+    handle.lane.send(Event::DescribeProducers(id, reply));
+    receiver.await.map_err(|_| ErrorCode::NOT_LEADER_OR_FOLLOWER)
 }
 
-fn shown(producer: ActiveProducer) -> ProducerState {
+fn to_response(producer: ActiveProducer) -> ProducerState {
     ProducerState {
         producer_id: producer.id.0,
         producer_epoch: producer.epoch.0.into(),
@@ -92,26 +96,26 @@ fn shown(producer: ActiveProducer) -> ProducerState {
     }
 }
 
-fn refused(asked: &TopicRequest, error_code: ErrorCode, why: Option<&str>) -> TopicResponse {
+fn topic_error(requested: &TopicRequest, error_code: ErrorCode, reason: Option<&str>) -> TopicResponse {
     let partition = |index: &i32| PartitionResponse {
         partition_index: *index,
         error_code,
-        error_message: why.map(str::to_owned),
+        error_message: reason.map(str::to_owned),
         active_producers: Vec::new(),
     };
     TopicResponse {
-        name: asked.name.clone(),
-        partitions: asked.partition_indexes.iter().map(partition).collect(),
+        name: requested.name.clone(),
+        partitions: requested.partition_indexes.iter().map(partition).collect(),
     }
 }
 
-impl Refusable for DescribeProducersRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DescribeProducersResponse> {
+impl ErrorResponse for DescribeProducersRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeProducersResponse> {
         Some(DescribeProducersResponse {
             topics: self
                 .topics
                 .iter()
-                .map(|asked| refused(asked, code, None))
+                .map(|requested| topic_error(requested, code, None))
                 .collect(),
             ..Default::default()
         })

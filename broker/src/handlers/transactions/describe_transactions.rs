@@ -10,14 +10,21 @@ use wire::messages::describe_transactions::{
 };
 
 use super::transaction;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::{convert, errors};
 
 /// Answers the request.
-pub async fn answer(call: Call, request: DescribeTransactionsRequest) -> DescribeTransactionsResponse {
+pub async fn handle(
+    ctx: RequestContext,
+    request: DescribeTransactionsRequest,
+) -> DescribeTransactionsResponse {
     let mut transaction_states = Vec::with_capacity(request.transactional_ids.len());
     for id in &request.transactional_ids {
-        transaction_states.push(one(&call, id).await.unwrap_or_else(|code| refused(id, code)));
+        transaction_states.push(
+            handle_one(&ctx, id)
+                .await
+                .unwrap_or_else(|code| error_result(id, code)),
+        );
     }
     DescribeTransactionsResponse {
         transaction_states,
@@ -25,29 +32,30 @@ pub async fn answer(call: Call, request: DescribeTransactionsRequest) -> Describ
     }
 }
 
-async fn one(call: &Call, id: &str) -> Result<TransactionState, ErrorCode> {
-    let TxnResponse::Description(held) =
-        transaction::ask(call, Operation::Describe, id, Request::Describe).await?
+async fn handle_one(ctx: &RequestContext, id: &str) -> Result<TransactionState, ErrorCode> {
+    let TxnResponse::Description(transaction) =
+        transaction::call_coordinator(ctx, Operation::Describe, id, Request::Describe).await?
     else {
-        return Err(errors::CRASHED);
+        return Err(errors::HANDLER_PANICKED);
     };
-    let topics = convert::by_topic(&held.partitions).into_iter();
-    let topics = topics.filter(|(topic, _)| call.might(Operation::Describe, ResourceType::Topic, topic));
+    let topics = convert::group_by_topic(&transaction.partitions).into_iter();
+    let topics =
+        topics.filter(|(topic, _)| ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, topic));
     Ok(TransactionState {
         error_code: ErrorCode::NONE,
         transactional_id: id.to_owned(),
-        transaction_state: held.state.name().to_owned(),
-        transaction_timeout_ms: held.timeout_ms,
-        transaction_start_time_ms: held.started_ms.unwrap_or(-1),
-        producer_id: held.producer.id.0,
-        producer_epoch: held.producer.epoch,
+        transaction_state: transaction.state.name().to_owned(),
+        transaction_timeout_ms: transaction.timeout_ms,
+        transaction_start_time_ms: transaction.started_ms.unwrap_or(-1),
+        producer_id: transaction.producer.id.0,
+        producer_epoch: transaction.producer.epoch,
         topics: topics
             .map(|(topic, partitions)| TopicData { topic, partitions })
             .collect(),
     })
 }
 
-fn refused(id: &str, error_code: ErrorCode) -> TransactionState {
+fn error_result(id: &str, error_code: ErrorCode) -> TransactionState {
     TransactionState {
         error_code,
         transactional_id: id.to_owned(),
@@ -55,13 +63,13 @@ fn refused(id: &str, error_code: ErrorCode) -> TransactionState {
     }
 }
 
-impl Refusable for DescribeTransactionsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<DescribeTransactionsResponse> {
+impl ErrorResponse for DescribeTransactionsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeTransactionsResponse> {
         Some(DescribeTransactionsResponse {
             transaction_states: self
                 .transactional_ids
                 .iter()
-                .map(|id| refused(id, code))
+                .map(|id| error_result(id, code))
                 .collect(),
             ..Default::default()
         })

@@ -9,17 +9,17 @@ use wire::ErrorCode;
 use wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
 use super::transaction;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::transactions::verify;
 
 /// First version that knows PRODUCER_FENCED.
-const KNOWS_FENCED: i16 = 4;
+const PRODUCER_FENCED_MIN_VERSION: i16 = 4;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: InitProducerIdRequest) -> InitProducerIdResponse {
+pub async fn handle(ctx: RequestContext, request: InitProducerIdRequest) -> InitProducerIdResponse {
     let producer = match &request.transactional_id {
-        Some(id) => transactional(&call, id, &request).await,
-        None => idempotent(&call, &request),
+        Some(id) => transactional(&ctx, id, &request).await,
+        None => idempotent(&ctx, &request),
     };
     match producer {
         Ok(producer) => InitProducerIdResponse {
@@ -27,16 +27,23 @@ pub async fn answer(call: Call, request: InitProducerIdRequest) -> InitProducerI
             producer_epoch: producer.epoch,
             ..Default::default()
         },
-        Err(code) => refusal(transaction::as_known(&call, KNOWS_FENCED, code)),
+        Err(code) => error_response(transaction::downgrade_error(
+            &ctx,
+            PRODUCER_FENCED_MIN_VERSION,
+            code,
+        )),
     }
 }
 
-fn idempotent(call: &Call, request: &InitProducerIdRequest) -> Result<ProducerIdAndEpoch, ErrorCode> {
-    if !call.may_write_idempotently() {
+fn idempotent(
+    ctx: &RequestContext,
+    request: &InitProducerIdRequest,
+) -> Result<ProducerIdAndEpoch, ErrorCode> {
+    if !ctx.authorize_idempotent_write() {
         return Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    expected(request)?;
-    let id = call
+    expected_producer(request)?;
+    let id = ctx
         .node
         .producer_ids
         .take()
@@ -45,29 +52,31 @@ fn idempotent(call: &Call, request: &InitProducerIdRequest) -> Result<ProducerId
 }
 
 async fn transactional(
-    call: &Call,
+    ctx: &RequestContext,
     id: &str,
     request: &InitProducerIdRequest,
 ) -> Result<ProducerIdAndEpoch, ErrorCode> {
-    transaction::check_right(call, Operation::Write, id)?;
+    transaction::authorize(ctx, Operation::Write, id)?;
     let mut timeout = TxnTimeout::After(request.transaction_timeout_ms);
     if request.enable2_pc {
-        transaction::check_right(call, Operation::TwoPhaseCommit, id)?;
-        if !call.node.config.boolean("transaction.two.phase.commit.enable") {
+        transaction::authorize(ctx, Operation::TwoPhaseCommit, id)?;
+        if !ctx.node.config.boolean("transaction.two.phase.commit.enable") {
             return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
         }
         timeout = TxnTimeout::Never;
     }
-    let expected = expected(request)?;
+    let expected = expected_producer(request)?;
     if request.keep_prepared_txn {
         return Err(ErrorCode::UNSUPPORTED_VERSION);
     }
     let init = |id| Request::Init(id, InitProducerId { timeout, expected });
-    transaction::named(verify::ask_here(&call.node, &call.image, id.into(), init).await?)
+    transaction::expect_producer(
+        verify::call_local_coordinator(&ctx.node, &ctx.image, id.into(), init).await?,
+    )
 }
 
 /// Who the producer takes itself to be: it names both its id and its epoch, or neither.
-fn expected(request: &InitProducerIdRequest) -> Result<Option<ProducerIdAndEpoch>, ErrorCode> {
+fn expected_producer(request: &InitProducerIdRequest) -> Result<Option<ProducerIdAndEpoch>, ErrorCode> {
     match (request.producer_id, request.producer_epoch) {
         (-1, -1) => Ok(None),
         (-1, _) | (_, -1) => Err(ErrorCode::INVALID_REQUEST),
@@ -75,7 +84,7 @@ fn expected(request: &InitProducerIdRequest) -> Result<Option<ProducerIdAndEpoch
     }
 }
 
-fn refusal(error_code: ErrorCode) -> InitProducerIdResponse {
+fn error_response(error_code: ErrorCode) -> InitProducerIdResponse {
     InitProducerIdResponse {
         error_code,
         producer_epoch: -1,
@@ -83,8 +92,8 @@ fn refusal(error_code: ErrorCode) -> InitProducerIdResponse {
     }
 }
 
-impl Refusable for InitProducerIdRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<InitProducerIdResponse> {
-        Some(refusal(code))
+impl ErrorResponse for InitProducerIdRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<InitProducerIdResponse> {
+        Some(error_response(code))
     }
 }

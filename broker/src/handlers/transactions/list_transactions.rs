@@ -14,28 +14,28 @@ use wire::messages::list_transactions::{
 };
 
 use crate::errors;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 
 /// States that Kafka has a name for, and no id is ever found in.
-const PASSING_STATES: [&str; 2] = ["Dead", "PrepareEpochFence"];
+const TRANSIENT_STATES: [&str; 2] = ["Dead", "PrepareEpochFence"];
 
 /// Answers the request.
-pub async fn answer(call: Call, request: ListTransactionsRequest) -> ListTransactionsResponse {
-    let Ok(pattern) = whole(request.transactional_id_pattern.as_deref()) else {
-        return refusal(ErrorCode::INVALID_REGULAR_EXPRESSION);
+pub async fn handle(ctx: RequestContext, request: ListTransactionsRequest) -> ListTransactionsResponse {
+    let Ok(pattern) = compile_pattern(request.transactional_id_pattern.as_deref()) else {
+        return error_response(ErrorCode::INVALID_REGULAR_EXPRESSION);
     };
-    let listing = call
+    let listing = ctx
         .node
         .coordinators
-        .list(&call.image, call.node.id, CoordinatorType::Transactions)
+        .list(&ctx.image, ctx.node.id, CoordinatorType::Transactions)
         .await;
-    if let Some(why) = listing.unanswered {
-        return refusal(errors::of_unanswered(why));
+    if let Some(reason) = listing.unavailable {
+        return error_response(errors::code_for_coordinator(reason));
     }
     let states: BTreeSet<&str> = request.state_filters.iter().map(String::as_str).collect();
     let producers: BTreeSet<i64> = request.producer_id_filters.iter().copied().collect();
-    let now_ms = call.node.clock.wall().0;
-    let is_wanted = |listed: &TransactionListing| {
+    let now_ms = ctx.node.clock.wall().0;
+    let matches_filters = |listed: &TransactionListing| {
         let age_ms = now_ms.saturating_sub(listed.started_ms.unwrap_or(-1));
         (states.is_empty() || states.contains(listed.state.name()))
             && (producers.is_empty() || producers.contains(&listed.producer_id.0))
@@ -43,19 +43,20 @@ pub async fn answer(call: Call, request: ListTransactionsRequest) -> ListTransac
             && pattern
                 .as_ref()
                 .is_none_or(|pattern| pattern.is_match(listed.id.as_str()))
-            && call.might(
+            && ctx.authorize_quietly(
                 Operation::Describe,
                 ResourceType::TransactionalId,
                 listed.id.as_str(),
             )
     };
-    let shown = |listed: TransactionListing| TransactionState {
+    let to_state = |listed: TransactionListing| TransactionState {
         transactional_id: listed.id.as_str().to_owned(),
         producer_id: listed.producer_id.0,
         transaction_state: listed.state.name().to_owned(),
     };
-    let is_known =
-        |name: &str| PASSING_STATES.contains(&name) || TxnState::ALL.iter().any(|state| state.name() == name);
+    let is_known = |name: &str| {
+        TRANSIENT_STATES.contains(&name) || TxnState::ALL.iter().any(|state| state.name() == name)
+    };
     ListTransactionsResponse {
         unknown_state_filters: states
             .iter()
@@ -65,16 +66,16 @@ pub async fn answer(call: Call, request: ListTransactionsRequest) -> ListTransac
         transaction_states: listing
             .replies
             .into_iter()
-            .flat_map(listed)
-            .filter(is_wanted)
-            .map(shown)
+            .flat_map(listed_transactions)
+            .filter(matches_filters)
+            .map(to_state)
             .collect(),
         ..Default::default()
     }
 }
 
 /// What matches a whole id; nothing where none is given.
-fn whole(pattern: Option<&str>) -> Result<Option<Regex>, regex::Error> {
+fn compile_pattern(pattern: Option<&str>) -> Result<Option<Regex>, regex::Error> {
     let anchored = |pattern: &str| {
         // By itself first: `a)(b` is none, though it would be one in brackets.
         Regex::new(pattern)?;
@@ -86,22 +87,22 @@ fn whole(pattern: Option<&str>) -> Result<Option<Regex>, regex::Error> {
         .transpose()
 }
 
-fn listed(reply: Reply) -> Vec<TransactionListing> {
+fn listed_transactions(reply: Reply) -> Vec<TransactionListing> {
     match reply {
         Reply::Transaction(Ok(TxnResponse::Listing(all))) => all,
         _ => Vec::new(),
     }
 }
 
-fn refusal(error_code: ErrorCode) -> ListTransactionsResponse {
+fn error_response(error_code: ErrorCode) -> ListTransactionsResponse {
     ListTransactionsResponse {
         error_code,
         ..Default::default()
     }
 }
 
-impl Refusable for ListTransactionsRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<ListTransactionsResponse> {
-        Some(refusal(code))
+impl ErrorResponse for ListTransactionsRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ListTransactionsResponse> {
+        Some(error_response(code))
     }
 }

@@ -8,29 +8,29 @@ use metadata::access::{Operation, ResourceType};
 use wire::ErrorCode;
 
 use crate::errors;
-use crate::handlers::call::Call;
+use crate::handlers::call::RequestContext;
 use crate::transactions::verify;
 
 /// Asks the coordinator for a client that may do this with the id.
 ///
 /// # Errors
 /// That he may not; the coordinator's code.
-pub async fn ask(
-    call: &Call,
+pub async fn call_coordinator(
+    ctx: &RequestContext,
     operation: Operation,
     id: &str,
     request: impl FnOnce(TransactionalId) -> Request,
 ) -> Result<TxnResponse, ErrorCode> {
-    check_right(call, operation, id)?;
-    verify::ask_here(&call.node, &call.image, id.into(), request).await
+    authorize(ctx, operation, id)?;
+    verify::call_local_coordinator(&ctx.node, &ctx.image, id.into(), request).await
 }
 
 /// Whether the client may do something with a transactional id.
 ///
 /// # Errors
 /// That he may not.
-pub fn check_right(call: &Call, operation: Operation, id: &str) -> Result<(), ErrorCode> {
-    match call.may(operation, ResourceType::TransactionalId, id) {
+pub fn authorize(ctx: &RequestContext, operation: Operation, id: &str) -> Result<(), ErrorCode> {
+    match ctx.authorize(operation, ResourceType::TransactionalId, id) {
         true => Ok(()),
         false => Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
     }
@@ -46,17 +46,17 @@ pub fn producer(id: i64, epoch: i16) -> ProducerIdAndEpoch {
 ///
 /// # Errors
 /// It is another answer: a defect of ours.
-pub fn named(answer: TxnResponse) -> Result<ProducerIdAndEpoch, ErrorCode> {
-    match answer {
+pub fn expect_producer(response: TxnResponse) -> Result<ProducerIdAndEpoch, ErrorCode> {
+    match response {
         TxnResponse::Producer(producer) => Ok(producer),
-        _ => Err(errors::CRASHED),
+        _ => Err(errors::HANDLER_PANICKED),
     }
 }
 
 /// A code as a client knows it whose API has PRODUCER_FENCED from this version on (T-16).
-pub fn as_known(call: &Call, fenced_from: i16, code: ErrorCode) -> ErrorCode {
+pub fn downgrade_error(ctx: &RequestContext, min_version: i16, code: ErrorCode) -> ErrorCode {
     match code {
-        ErrorCode::PRODUCER_FENCED if call.version.0 < fenced_from => ErrorCode::INVALID_PRODUCER_EPOCH,
+        ErrorCode::PRODUCER_FENCED if ctx.version.0 < min_version => ErrorCode::INVALID_PRODUCER_EPOCH,
         code => code,
     }
 }

@@ -12,41 +12,47 @@ use wire::messages::write_txn_markers::{
 
 use super::transaction;
 use crate::convert;
-use crate::handlers::call::{Call, Refusable};
+use crate::handlers::call::{ErrorResponse, RequestContext};
 use crate::transactions::markers;
 
 /// Answers the request.
-pub async fn answer(call: Call, request: WriteTxnMarkersRequest) -> WriteTxnMarkersResponse {
-    if !(call.might_on_cluster(Operation::Alter) || call.may_as_any_broker()) {
-        return refusal(&request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+pub async fn handle(ctx: RequestContext, request: WriteTxnMarkersRequest) -> WriteTxnMarkersResponse {
+    if !(ctx.authorize_cluster_quietly(Operation::Alter) || ctx.authorize_inter_broker()) {
+        return error_response(&request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
-    let asked = request.markers.iter().filter(|asked| !asked.topics.is_empty());
+    let requested = request
+        .markers
+        .iter()
+        .filter(|requested| !requested.topics.is_empty());
     WriteTxnMarkersResponse {
-        markers: join_all(asked.map(|asked| one(&call, asked))).await,
+        markers: join_all(requested.map(|requested| handle_one(&ctx, requested))).await,
     }
 }
 
-async fn one(call: &Call, asked: &WritableTxnMarker) -> WritableTxnMarkerResult {
+async fn handle_one(ctx: &RequestContext, requested: &WritableTxnMarker) -> WritableTxnMarkerResult {
     let marker = TxnMarker {
-        producer: transaction::producer(asked.producer_id, asked.producer_epoch),
-        txn_result: TxnResult::from_committed(asked.transaction_result),
-        coordinator_epoch: LeaderEpoch(asked.coordinator_epoch),
-        version: TransactionVersion::from_level(asked.transaction_version.into()),
+        producer: transaction::producer(requested.producer_id, requested.producer_epoch),
+        txn_result: TxnResult::from_committed(requested.transaction_result),
+        coordinator_epoch: LeaderEpoch(requested.coordinator_epoch),
+        version: TransactionVersion::from_level(requested.transaction_version.into()),
     };
-    let topics = asked.topics.iter();
+    let topics = requested.topics.iter();
     let partitions: Vec<_> = topics
-        .flat_map(|topic| convert::of_topic(&topic.name, &topic.partition_indexes))
+        .flat_map(|topic| convert::topic_partitions(&topic.name, &topic.partition_indexes))
         .collect();
-    result(
-        asked,
-        markers::write_here(&call.node, &call.image, marker, &partitions)
+    to_result(
+        requested,
+        markers::write_local(&ctx.node, &ctx.image, marker, &partitions)
             .await
             .into_iter(),
     )
 }
 
 /// The partitions as they were asked for, each with the next code.
-fn result(asked: &WritableTxnMarker, mut codes: impl Iterator<Item = ErrorCode>) -> WritableTxnMarkerResult {
+fn to_result(
+    requested: &WritableTxnMarker,
+    mut codes: impl Iterator<Item = ErrorCode>,
+) -> WritableTxnMarkerResult {
     let partition = |(index, error_code): (&i32, ErrorCode)| WritableTxnMarkerPartitionResult {
         partition_index: *index,
         error_code,
@@ -61,20 +67,20 @@ fn result(asked: &WritableTxnMarker, mut codes: impl Iterator<Item = ErrorCode>)
             .collect(),
     };
     WritableTxnMarkerResult {
-        producer_id: asked.producer_id,
-        topics: asked.topics.iter().map(topic).collect(),
+        producer_id: requested.producer_id,
+        topics: requested.topics.iter().map(topic).collect(),
     }
 }
 
-fn refusal(request: &WriteTxnMarkersRequest, code: ErrorCode) -> WriteTxnMarkersResponse {
-    let refused = |asked| result(asked, std::iter::repeat(code));
+fn error_response(request: &WriteTxnMarkersRequest, code: ErrorCode) -> WriteTxnMarkersResponse {
+    let rejected = |requested| to_result(requested, std::iter::repeat(code));
     WriteTxnMarkersResponse {
-        markers: request.markers.iter().map(refused).collect(),
+        markers: request.markers.iter().map(rejected).collect(),
     }
 }
 
-impl Refusable for WriteTxnMarkersRequest {
-    fn refused(&self, _: &Call, code: ErrorCode) -> Option<WriteTxnMarkersResponse> {
-        Some(refusal(self, code))
+impl ErrorResponse for WriteTxnMarkersRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<WriteTxnMarkersResponse> {
+        Some(error_response(self, code))
     }
 }

@@ -7,20 +7,20 @@ use std::path::PathBuf;
 use host::LockGuard;
 use partition_log::{LogDir, LogDirError, LogHost};
 
-use super::copies::Copies;
+use super::copies::DuplicateLogs;
 
 /// Why the directories cannot be used together.
 #[derive(Debug, thiserror::Error)]
-pub enum DirsError {
+pub enum LogDirsError {
     /// One of them cannot be used.
     #[error(transparent)]
-    One(#[from] LogDirError),
+    Unusable(#[from] LogDirError),
     /// Two names lead to one of them.
     #[error("{} and {} are the same directory; name it once", .0.display(), .1.display())]
-    Twice(PathBuf, PathBuf),
+    DuplicatePath(PathBuf, PathBuf),
     /// Two of them belong to different clusters.
     #[error("{} belongs to cluster {held}, another log directory to {other}", path.display())]
-    Divided {
+    MixedClusters {
         /// The second one.
         path: PathBuf,
         /// Its cluster.
@@ -30,7 +30,7 @@ pub enum DirsError {
     },
     /// It belongs to another node.
     #[error("{} belongs to node {held}, this is node {given}", path.display())]
-    OtherNode {
+    NodeIdMismatch {
         /// The directory.
         path: PathBuf,
         /// Whose it is.
@@ -40,7 +40,7 @@ pub enum DirsError {
     },
     /// It belongs to another cluster than the configuration says.
     #[error("{} belongs to cluster {held}, cluster.id is {given}", path.display())]
-    OtherCluster {
+    ClusterIdMismatch {
         /// The directory.
         path: PathBuf,
         /// Whose it is.
@@ -50,11 +50,11 @@ pub enum DirsError {
     },
     /// Partitions lie in several of them (L-25).
     #[error("{0}")]
-    Several(Copies),
+    DuplicatePartitions(DuplicateLogs),
 }
 
 /// Log directories that no other process can take.
-pub struct Locked {
+pub struct LockedDirs {
     pub(super) host: LogHost,
     pub(super) paths: Vec<PathBuf>,
     pub(super) guards: Vec<LockGuard>,
@@ -64,18 +64,18 @@ pub struct Locked {
 ///
 /// # Errors
 /// When one is in use, named twice, or cannot be written.
-pub fn lock(host: LogHost, paths: &[PathBuf]) -> Result<Locked, DirsError> {
+pub fn lock(host: LogHost, paths: &[PathBuf]) -> Result<LockedDirs, LogDirsError> {
     let mut guards = Vec::new();
     for path in paths {
         if let Some(same) = paths[..guards.len()]
             .iter()
             .find(|before| host::is_same_file(before, path))
         {
-            return Err(DirsError::Twice(same.clone(), path.clone()));
+            return Err(LogDirsError::DuplicatePath(same.clone(), path.clone()));
         }
         guards.push(LogDir::lock(&host, path)?);
     }
-    Ok(Locked {
+    Ok(LockedDirs {
         host,
         paths: paths.to_vec(),
         guards,
@@ -86,19 +86,19 @@ pub fn lock(host: LogHost, paths: &[PathBuf]) -> Result<Locked, DirsError> {
 ///
 /// # Errors
 /// When they belong to another node, or not to one cluster.
-pub fn cluster_of(
+pub fn read_cluster_id(
     host: &LogHost,
     paths: &[PathBuf],
     node: i32,
     configured: Option<&str>,
-) -> Result<Option<String>, DirsError> {
+) -> Result<Option<String>, LogDirsError> {
     let mut cluster: Option<String> = None;
     for path in paths {
         let Some(identity) = LogDir::read_meta_properties(host, path)? else {
             continue;
         };
         if identity.node_id != node {
-            return Err(DirsError::OtherNode {
+            return Err(LogDirsError::NodeIdMismatch {
                 path: path.clone(),
                 held: identity.node_id,
                 given: node,
@@ -106,7 +106,7 @@ pub fn cluster_of(
         }
         let held = identity.cluster_id;
         if let Some(given) = configured.filter(|given| *given != held) {
-            return Err(DirsError::OtherCluster {
+            return Err(LogDirsError::ClusterIdMismatch {
                 path: path.clone(),
                 held,
                 given: given.to_owned(),
@@ -114,7 +114,7 @@ pub fn cluster_of(
         }
         match &cluster {
             Some(other) if *other != held => {
-                return Err(DirsError::Divided {
+                return Err(LogDirsError::MixedClusters {
                     path: path.clone(),
                     held,
                     other: other.clone(),

@@ -10,53 +10,53 @@ use broker_core::lifecycle::CleanShutdownMarker;
 use ids::Offset;
 use partition_log::{CleanShutdown, LogDir, LogFault, TopicPartition};
 
-use super::Dirs;
+use super::LogDirs;
 use super::directory::DirIndex;
-use super::marks::Marks;
+use super::marks::CheckpointOffsets;
 use crate::convert;
 use crate::storage::recovery::RecoveryProgress;
 
 /// How often recovery points are written while logs are being recovered.
-const RECOVERY_WRITTEN_EVERY_MS: i64 = 1_000;
+const RECOVERY_CHECKPOINT_INTERVAL_MS: i64 = 1_000;
 
 /// Whether every log that the cluster gives to this broker had been opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Loading {
+pub enum LogLoading {
     /// It had.
     Finished,
     /// The broker was asked to stop before.
     Unfinished,
 }
 
-impl Dirs {
+impl LogDirs {
     /// The mark that an orderly stop left in all of them (R1.15); nothing if one lacks it or has another.
-    pub fn clean_stop(&self) -> Option<CleanShutdownMarker> {
-        let marks: Option<Vec<CleanShutdownMarker>> = self
+    pub fn clean_shutdown_marker(&self) -> Option<CleanShutdownMarker> {
+        let offsets: Option<Vec<CleanShutdownMarker>> = self
             .dirs
             .iter()
             .map(|dir| {
                 dir.log_dir
                     .lock()
                     .clean_shutdown()
-                    .and_then(convert::clean_stop_to_core)
+                    .and_then(convert::parse_clean_shutdown)
             })
             .collect();
-        let marks = marks?;
-        let first = marks.first()?.clone();
-        marks.iter().all(|mark| *mark == first).then_some(first)
+        let offsets = offsets?;
+        let first = offsets.first()?.clone();
+        offsets.iter().all(|entry| *entry == first).then_some(first)
     }
 
-    /// How often logs have been cut so far, for [`Marks::cuts`].
-    pub fn cuts(&self) -> u64 {
-        self.cuts.lock().count()
+    /// How often logs have been cut so far, for [`CheckpointOffsets::truncations`].
+    pub fn truncation_count(&self) -> u64 {
+        self.truncations.lock().count()
     }
 
-    fn void_marks(&self, partition: &TopicPartition) {
-        self.cuts.lock().void_marks(partition);
+    fn invalidate_offsets(&self, partition: &TopicPartition) {
+        self.truncations.lock().invalidate(partition);
     }
 
     /// The recovery point that is written down for a log.
-    pub fn written_recovery_point(&self, partition: &TopicPartition, dir: DirIndex) -> Offset {
+    pub fn checkpointed_recovery_point(&self, partition: &TopicPartition, dir: DirIndex) -> Offset {
         let log_dir = self.dirs[dir.0].log_dir.lock();
         log_dir.recovery_point(partition).unwrap_or_default()
     }
@@ -71,7 +71,7 @@ impl Dirs {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn recovered(
+    pub fn record_recovered(
         &self,
         partition: &TopicPartition,
         dir: DirIndex,
@@ -81,7 +81,7 @@ impl Dirs {
         let mut log_dir = self.dirs[dir.0].log_dir.lock();
         log_dir.update_recovery_point(partition, point);
         let written = self.recovery_written_ms.load(Ordering::Relaxed);
-        if now.0 - written < RECOVERY_WRITTEN_EVERY_MS {
+        if now.0 - written < RECOVERY_CHECKPOINT_INTERVAL_MS {
             return Ok(());
         }
         self.recovery_written_ms.store(now.0, Ordering::Relaxed);
@@ -92,9 +92,9 @@ impl Dirs {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn forget_marks(&self, partition: &TopicPartition, dir: DirIndex) -> Result<(), LogFault> {
+    pub fn forget_offsets(&self, partition: &TopicPartition, dir: DirIndex) -> Result<(), LogFault> {
         let mut log_dir = self.dirs[dir.0].log_dir.lock();
-        self.void_marks(partition);
+        self.invalidate_offsets(partition);
         log_dir.remove_from_checkpoints(partition)
     }
 
@@ -110,17 +110,17 @@ impl Dirs {
         to: Offset,
     ) -> Result<(), LogFault> {
         let mut log_dir = self.dirs[dir.0].log_dir.lock();
-        self.void_marks(partition);
+        self.invalidate_offsets(partition);
         log_dir.lower_recovery_point(partition, to)
     }
 
     /// A log was cleaned or moved: that work is done again after a kill, unless the checkpoints tell of it.
-    pub fn checkpoints_are_due(&self) {
+    pub fn request_checkpoint(&self) {
         self.checkpoints_due.notify_one();
     }
 
     /// Waits for that.
-    pub async fn until_checkpoints_are_due(&self) {
+    pub async fn checkpoint_requested(&self) {
         self.checkpoints_due.notified().await;
     }
 
@@ -128,11 +128,11 @@ impl Dirs {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn write_high_watermarks(&self, marks: &[Marks]) -> Result<(), LogFault> {
-        self.each(
+    pub fn write_high_watermarks(&self, offsets: &[CheckpointOffsets]) -> Result<(), LogFault> {
+        self.write_checkpoint(
             "the watermarks",
-            marks,
-            |mark| mark.high_watermark,
+            offsets,
+            |entry| entry.high_watermark,
             LogDir::high_watermark,
             LogDir::write_high_watermarks,
         )
@@ -142,25 +142,25 @@ impl Dirs {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn write_recovery(&self, marks: &[Marks]) -> Result<(), LogFault> {
-        let points = self.each(
+    pub fn write_recovery_checkpoints(&self, offsets: &[CheckpointOffsets]) -> Result<(), LogFault> {
+        let points = self.write_checkpoint(
             "the recovery points",
-            marks,
-            |mark| mark.recovery_point,
+            offsets,
+            |entry| entry.recovery_point,
             LogDir::recovery_point,
             LogDir::write_recovery_points,
         );
-        let starts = self.each(
+        let starts = self.write_checkpoint(
             "the log starts",
-            marks,
-            |mark| mark.log_start,
+            offsets,
+            |entry| entry.log_start,
             LogDir::log_start,
             LogDir::write_log_starts,
         );
-        let cleaned = self.each(
+        let cleaned = self.write_checkpoint(
             "the cleaner's offsets",
-            marks,
-            |mark| mark.cleaned_upto,
+            offsets,
+            |entry| entry.cleaned_upto,
             LogDir::first_dirty_offset,
             LogDir::write_cleaner_offsets,
         );
@@ -169,9 +169,9 @@ impl Dirs {
 
     /// Writes the checkpoints again as they were found, where a directory was not left in order: a sync of theirs may have
     /// failed, and the disk may hold older ones, or still the mark of an orderly stop. A fault is told here.
-    pub fn write_checkpoints_again(&self) {
+    pub fn rewrite_checkpoints(&self) {
         if self.dirs.iter().any(|dir| !dir.was_clean) {
-            let points = self.write_recovery(&[]);
+            let points = self.write_recovery_checkpoints(&[]);
             // What could not be written is written with the next ones.
             drop(points.and(self.write_high_watermarks(&[])));
         }
@@ -179,62 +179,63 @@ impl Dirs {
 
     /// The logs on the disk that this process has not opened: there was no room, or they are damaged, or it has not come
     /// to them.
-    fn unopened(&self) -> BTreeMap<TopicPartition, DirIndex> {
+    fn unopened_logs(&self) -> BTreeMap<TopicPartition, DirIndex> {
         let owners = self.owners.lock();
-        let placed = self.placed.lock();
-        let unopened = placed.iter().filter(|(name, _)| !owners.contains(name));
+        let locations = self.locations.lock();
+        let unopened = locations.iter().filter(|(name, _)| !owners.contains(name));
         unopened.map(|(name, dir)| (name.clone(), *dir)).collect()
     }
 
     /// Writes one checkpoint in every directory that works. Where a mark is void, or the log was not opened, what is written
     /// already stays. What cannot be written in one is reported here, and keeps no other from being written.
-    fn each(
+    fn write_checkpoint(
         &self,
-        what: &'static str,
-        marks: &[Marks],
-        noted: impl Fn(&Marks) -> Offset,
-        held: impl Fn(&LogDir, &TopicPartition) -> Option<Offset>,
+        operation: &'static str,
+        offsets: &[CheckpointOffsets],
+        select: impl Fn(&CheckpointOffsets) -> Offset,
+        stored: impl Fn(&LogDir, &TopicPartition) -> Option<Offset>,
         write: impl Fn(&mut LogDir, &[(TopicPartition, Offset)]) -> Result<(), LogFault>,
     ) -> Result<(), LogFault> {
-        let unopened = self.unopened();
-        let mut all = Ok(());
+        let unopened = self.unopened_logs();
+        let mut result = Ok(());
         for (index, dir) in self.dirs.iter().enumerate() {
-            if self.has_failed(DirIndex(index)) {
+            if self.is_offline(DirIndex(index)) {
                 continue;
             }
             let mut log_dir = dir.log_dir.lock();
-            let mut here: Vec<_> = {
-                let cuts = self.cuts.lock();
-                let offset = |mark: &Marks| match cuts.is_void(mark) {
-                    true => held(&log_dir, &mark.partition),
-                    false => Some(noted(mark)),
+            let mut entries: Vec<_> = {
+                let truncations = self.truncations.lock();
+                let offset = |entry: &CheckpointOffsets| match truncations.is_stale(entry) {
+                    true => stored(&log_dir, &entry.partition),
+                    false => Some(select(entry)),
                 };
-                let here = marks.iter().filter(|mark| mark.dir.0 == index);
-                here.filter_map(|mark| Some((mark.partition.clone(), offset(mark)?)))
+                let entries = offsets.iter().filter(|entry| entry.dir.0 == index);
+                entries
+                    .filter_map(|entry| Some((entry.partition.clone(), offset(entry)?)))
                     .collect()
             };
-            let others = unopened.iter().filter(|(_, lies_in)| lies_in.0 == index);
-            here.extend(others.filter_map(|(name, _)| Some((name.clone(), held(&log_dir, name)?))));
-            let written = write(&mut log_dir, &here);
+            let others = unopened.iter().filter(|(_, location)| location.0 == index);
+            entries.extend(others.filter_map(|(name, _)| Some((name.clone(), stored(&log_dir, name)?))));
+            let written = write(&mut log_dir, &entries);
             drop(log_dir);
-            all = all.and(self.checkpointed(DirIndex(index), what, written));
+            result = result.and(self.record_checkpoint_result(DirIndex(index), operation, written));
         }
-        all
+        result
     }
 
-    fn checkpointed(
+    fn record_checkpoint_result(
         &self,
         dir: DirIndex,
-        what: &'static str,
+        operation: &'static str,
         written: Result<(), LogFault>,
     ) -> Result<(), LogFault> {
         match &written {
             Ok(()) => {
-                self.missing.lock().remove(&(dir, what));
+                self.incomplete.lock().remove(&(dir, operation));
             }
             Err(fault) => {
-                self.missing.lock().insert((dir, what));
-                self.report(dir, "a checkpoint cannot be written", &what, fault);
+                self.incomplete.lock().insert((dir, operation));
+                self.report_fault(dir, "a checkpoint cannot be written", &operation, fault);
             }
         }
         written
@@ -249,22 +250,29 @@ impl Dirs {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn mark_clean(&self, stop: &CleanShutdownMarker, loading: Loading) -> Result<(), LogFault> {
-        let (failed, missing) = (self.failed(), self.missing.lock().clone());
-        let unopened = self.unopened();
-        let mark = match self.misplaced.lock().is_empty() {
-            true => convert::clean_stop_to_log(stop),
+    pub fn mark_clean_shutdown(
+        &self,
+        marker: &CleanShutdownMarker,
+        loading: LogLoading,
+    ) -> Result<(), LogFault> {
+        let (failed, missing) = (self.offline_dirs(), self.incomplete.lock().clone());
+        let unopened = self.unopened_logs();
+        let entry = match self.misplaced.lock().is_empty() {
+            true => convert::to_clean_shutdown(marker),
             false => CleanShutdown::default(),
         };
-        let mut all = Ok(());
+        let mut result = Ok(());
         for (index, dir) in self.dirs.iter().enumerate() {
-            let all_opened = loading == Loading::Finished && unopened.values().all(|other| other.0 != index);
-            let is_whole = missing.iter().all(|(lacks, _)| lacks.0 != index);
-            let is_clean = (all_opened || dir.was_clean) && is_whole;
+            let all_opened =
+                loading == LogLoading::Finished && unopened.values().all(|other| other.0 != index);
+            let is_complete = missing
+                .iter()
+                .all(|(incomplete_dir, _)| incomplete_dir.0 != index);
+            let is_clean = (all_opened || dir.was_clean) && is_complete;
             if is_clean && !failed.contains(&DirIndex(index)) {
-                all = all.and(dir.log_dir.lock().write_clean_shutdown(&mark));
+                result = result.and(dir.log_dir.lock().write_clean_shutdown(&entry));
             }
         }
-        all
+        result
     }
 }

@@ -17,28 +17,28 @@ const HOUR_MS: i64 = 60 * MINUTE_MS;
 const DAY_MS: i64 = 24 * HOUR_MS;
 
 /// How many partitions are told by name: each of their copies is looked at, and a whole directory may have been copied.
-const NAMED_MAX: usize = 20;
+const LISTED_MAX: usize = 20;
 
 /// The partitions with more than one log.
 #[derive(Clone, Debug)]
-pub struct Copies {
+pub struct DuplicateLogs {
     /// The first of them.
-    named: Vec<Copied>,
+    listed: Vec<DuplicatePartition>,
     /// How many there are.
     count: usize,
 }
 
 /// A partition with more than one log.
 #[derive(Clone, Debug)]
-struct Copied {
+struct DuplicatePartition {
     partition: TopicPartition,
-    copies: Vec<Copy>,
+    copies: Vec<DuplicateLog>,
 }
 
 #[derive(Clone, Debug)]
-struct Copy {
+struct DuplicateLog {
     path: PathBuf,
-    glance: LogSummary,
+    summary: LogSummary,
     now: WallMs,
 }
 
@@ -46,38 +46,38 @@ struct Copy {
 ///
 /// # Errors
 /// When one lies in several directories.
-pub(super) fn one_each(
+pub(super) fn unique_locations(
     host: &LogHost,
     paths: &[PathBuf],
     found: BTreeMap<TopicPartition, Vec<DirIndex>>,
     now: WallMs,
-) -> Result<BTreeMap<TopicPartition, DirIndex>, Copies> {
-    let (mut placed, mut named, mut count) = (BTreeMap::new(), Vec::new(), 0);
+) -> Result<BTreeMap<TopicPartition, DirIndex>, DuplicateLogs> {
+    let (mut locations, mut listed, mut count) = (BTreeMap::new(), Vec::new(), 0);
     for (partition, dirs) in found {
         if let [only] = dirs[..] {
-            placed.insert(partition, only);
+            locations.insert(partition, only);
             continue;
         }
         count += 1;
-        if named.len() == NAMED_MAX {
+        if listed.len() == LISTED_MAX {
             continue;
         }
         let copy = |dir: &DirIndex| {
             let path = paths[dir.0].join(partition.to_string());
-            let glance = LogSummary::read(host, &path);
-            Copy { path, glance, now }
+            let summary = LogSummary::read(host, &path);
+            DuplicateLog { path, summary, now }
         };
         let copies = dirs.iter().map(copy).collect();
-        named.push(Copied { partition, copies });
+        listed.push(DuplicatePartition { partition, copies });
     }
-    match named.is_empty() {
-        true => Ok(placed),
-        false => Err(Copies { named, count }),
+    match listed.is_empty() {
+        true => Ok(locations),
+        false => Err(DuplicateLogs { listed, count }),
     }
 }
 
 /// One line for the cause and what to do, one for each partition that is named, and one for how many are not.
-impl fmt::Display for Copies {
+impl fmt::Display for DuplicateLogs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.count {
             1 => f.write_str("1 partition lies")?,
@@ -88,37 +88,37 @@ impl fmt::Display for Copies {
              topic id is that of the topic, of several the one with the higher log end, where these are equal the one that was \
              written last; nothing is lost where another broker has an in-sync replica",
         )?;
-        for one in &self.named {
-            write!(f, "\n  {one}")?;
+        for entry in &self.listed {
+            write!(f, "\n  {entry}")?;
         }
-        match self.count - self.named.len() {
+        match self.count - self.listed.len() {
             0 => Ok(()),
             rest => write!(f, "\n  and {rest} more"),
         }
     }
 }
 
-impl fmt::Display for Copied {
+impl fmt::Display for DuplicatePartition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: ", self.partition)?;
-        for (place, copy) in self.copies.iter().enumerate() {
-            let between = if place == 0 { "" } else { "; " };
-            write!(f, "{between}{copy}")?;
+        for (index, copy) in self.copies.iter().enumerate() {
+            let separator = if index == 0 { "" } else { "; " };
+            write!(f, "{separator}{copy}")?;
         }
         Ok(())
     }
 }
 
-impl fmt::Display for Copy {
+impl fmt::Display for DuplicateLog {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let LogSummary {
             topic_id: topic,
             log_end,
             modified,
-        } = self.glance;
+        } = self.summary;
         let unknown = || "unknown".to_owned();
         let log_end = log_end.map_or_else(unknown, |end| end.0.to_string());
-        let written = modified.map_or_else(unknown, |at| ago(self.now.0.saturating_sub(at.0)));
+        let written = modified.map_or_else(unknown, |index| format_age(self.now.0.saturating_sub(index.0)));
         let topic = topic.map_or_else(unknown, |id| id.to_string());
         let path = self.path.display();
         write!(
@@ -128,7 +128,7 @@ impl fmt::Display for Copy {
     }
 }
 
-fn ago(millis: i64) -> String {
+fn format_age(millis: i64) -> String {
     let (count, unit) = match millis.max(0) {
         millis if millis < 2 * MINUTE_MS => (millis / 1_000, "s"),
         millis if millis < 2 * HOUR_MS => (millis / MINUTE_MS, "min"),
@@ -147,20 +147,20 @@ mod tests {
     use ids::{LeaderEpoch, TopicId};
     use partition_log::{DirOwner, Log, LogConfig};
 
-    use super::super::{Dirs, DirsError};
+    use super::super::{LogDirs, LogDirsError};
     use super::*;
     use crate::storage::testing::{batch, host_on};
 
     const NOW: WallMs = WallMs(1_000_000);
 
-    fn opened(disk: &SimDisk) -> Result<Dirs, DirsError> {
+    fn opened(disk: &SimDisk) -> Result<LogDirs, LogDirsError> {
         let owner = DirOwner {
             cluster_id: "a cluster".to_owned(),
             node_id: 1,
         };
         let paths = ["/a", "/b", "/c"].map(PathBuf::from);
         let locked = crate::storage::dirs::lock(host_on(disk), &paths).unwrap();
-        Dirs::open(locked, Arc::new(SimClock::new(NOW)), &owner)
+        LogDirs::open(locked, Arc::new(SimClock::new(NOW)), &owner)
     }
 
     /// A log with so many batches of three records.
@@ -195,24 +195,30 @@ mod tests {
         }
         log_at(&disk, "/b/orders-2", 1);
 
-        let told = opened(&disk).unwrap_err().to_string();
+        let to_log = opened(&disk).unwrap_err().to_string();
 
-        let lines: Vec<&str> = told.lines().collect();
-        assert_eq!(lines.len(), 3, "{told}");
+        let lines: Vec<&str> = to_log.lines().collect();
+        assert_eq!(lines.len(), 3, "{to_log}");
         assert!(
             lines[0].starts_with("2 partitions lie in more than one log directory. Keep one"),
-            "{told}"
+            "{to_log}"
         );
         assert!(
             lines[1].starts_with("  orders-0: /a/orders-0 (log end 6, written "),
-            "{told}"
+            "{to_log}"
         );
-        assert!(lines[1].contains("; /c/orders-0 (log end 15, written "), "{told}");
+        assert!(
+            lines[1].contains("; /c/orders-0 (log end 15, written "),
+            "{to_log}"
+        );
         assert!(
             lines[2].starts_with("  orders-1: /a/orders-1 (log end 3, written "),
-            "{told}"
+            "{to_log}"
         );
-        assert!(lines[2].ends_with(", topic id BwcHBwcHBwcHBwcHBwcHBw)"), "{told}");
+        assert!(
+            lines[2].ends_with(", topic id BwcHBwcHBwcHBwcHBwcHBw)"),
+            "{to_log}"
+        );
     }
 
     /// "1 partitions lie"; and where a whole directory had been copied, every copy was opened, and told on a line.
@@ -227,23 +233,26 @@ mod tests {
             opened(&disk).unwrap_err().to_string()
         };
 
-        let told = copied(0);
-        assert!(told.starts_with("1 partition lies in more than one"), "{told}");
-        let told: Vec<String> = (1..NAMED_MAX).map(copied).collect();
-        let told = &told[NAMED_MAX - 2];
-        assert_eq!(told.lines().count(), 1 + NAMED_MAX, "{told}");
-        copied(NAMED_MAX);
-        let told = copied(NAMED_MAX + 1);
-        assert_eq!(told.lines().count(), 1 + NAMED_MAX + 1, "{told}");
-        assert!(told.starts_with("22 partitions lie in more"), "{told}");
-        assert!(told.ends_with("\n  and 2 more"), "{told}");
+        let to_log = copied(0);
+        assert!(
+            to_log.starts_with("1 partition lies in more than one"),
+            "{to_log}"
+        );
+        let to_log: Vec<String> = (1..LISTED_MAX).map(copied).collect();
+        let to_log = &to_log[LISTED_MAX - 2];
+        assert_eq!(to_log.lines().count(), 1 + LISTED_MAX, "{to_log}");
+        copied(LISTED_MAX);
+        let to_log = copied(LISTED_MAX + 1);
+        assert_eq!(to_log.lines().count(), 1 + LISTED_MAX + 1, "{to_log}");
+        assert!(to_log.starts_with("22 partitions lie in more"), "{to_log}");
+        assert!(to_log.ends_with("\n  and 2 more"), "{to_log}");
     }
 
     #[test]
     fn a_time_is_told_as_people_say_it() {
-        let told = [-5, 119_000, 120_000, 2 * HOUR_MS, 50 * HOUR_MS].map(ago);
+        let to_log = [-5, 119_000, 120_000, 2 * HOUR_MS, 50 * HOUR_MS].map(format_age);
         assert_eq!(
-            told,
+            to_log,
             ["0 s ago", "119 s ago", "2 min ago", "2 h ago", "2 days ago"]
         );
     }

@@ -10,11 +10,11 @@ use partition_log::{PartitionDir, TopicPartition};
 pub struct DirIndex(pub usize);
 
 /// Copies of logs that an earlier process was moving, by what they are copies of.
-pub(super) type Moving = BTreeMap<TopicPartition, Vec<(DirIndex, PartitionDir)>>;
+pub(super) type FutureLogs = BTreeMap<TopicPartition, Vec<(DirIndex, PartitionDir)>>;
 
 /// A directory as an operator is told of it.
 #[derive(Clone, Debug)]
-pub struct Standing {
+pub struct LogDirStatus {
     /// Where it is.
     pub path: PathBuf,
     /// The room on its disk; nothing where the directory, or the question, failed.

@@ -9,19 +9,19 @@ use ids::{DirectoryId, Offset, PartitionId, PartitionIndex, TopicId};
 use partition_log::{Log, LogConfig, LogDir, LogFault, OpenReport, TopicPartition};
 use tracing::{debug, warn};
 
-use super::Dirs;
+use super::LogDirs;
 use super::directory::DirIndex;
 
-impl Dirs {
+impl LogDirs {
     /// The directory that holds this partition, or would hold it.
-    pub fn holding(&self, partition: &TopicPartition, assigned: DirectoryId) -> DirIndex {
-        let known = self.placed.lock().get(partition).copied();
-        known.unwrap_or_else(|| self.choose(assigned))
+    pub fn dir_for(&self, partition: &TopicPartition, assigned: DirectoryId) -> DirIndex {
+        let known = self.locations.lock().get(partition).copied();
+        known.unwrap_or_else(|| self.choose_dir(assigned))
     }
 
     /// The partitions that lie on the disk.
-    pub fn on_disk(&self) -> Vec<TopicPartition> {
-        self.placed.lock().keys().cloned().collect()
+    pub fn partitions_on_disk(&self) -> Vec<TopicPartition> {
+        self.locations.lock().keys().cloned().collect()
     }
 
     /// Opens a partition's log, or creates it: in the directory that the image assigns (R3.80), else in the one that
@@ -39,30 +39,31 @@ impl Dirs {
     ) -> Result<(Log, DirIndex, OpenReport), LogFault> {
         let mut owners = self.owners.lock();
         if !owners.contains(partition) {
-            self.take_over_copy(partition, topic, assigned)?;
+            self.promote_future_log(partition, topic, assigned)?;
         }
-        let known = self.placed.lock().get(partition).copied();
+        let known = self.locations.lock().get(partition).copied();
         if owners.is_owned_by_other(partition, topic) {
             // The next start removes the files.
-            self.take_name(partition, LogDir::delete_partition)?;
+            self.release_name(partition, LogDir::delete_partition)?;
         } else if let Some(dir) = known {
-            if self.has_failed(dir) {
-                return Err(self.offline(dir));
+            if self.is_offline(dir) {
+                return Err(self.offline_fault(dir));
             }
             drop(owners);
-            let (path, opening) = {
+            let (path, options) = {
                 let log_dir = self.dirs[dir.0].log_dir.lock();
                 (log_dir.partition_path(partition), log_dir.open_options(partition))
             };
             let unclean = !self.dirs[dir.0].was_clean;
             if unclean {
-                self.recovery.begins(now);
+                self.recovery.start(now);
             }
-            let (log, report) = Log::open(&self.host, &path, config.clone(), opening, now)?;
+            let (log, report) = Log::open(&self.host, &path, config.clone(), options, now)?;
             if unclean {
-                self.recovery.recovered(report.scanned_bytes, self.clock.wall());
+                self.recovery
+                    .record_recovered(report.scanned_bytes, self.clock.wall());
             }
-            self.tell(partition, &report);
+            self.log_open_report(partition, &report);
             owners = self.owners.lock();
             let found = log.topic_id();
             match names::classify_existing_log(found, log.log_end() == Offset::ZERO, topic) {
@@ -75,21 +76,21 @@ impl Dirs {
                         lowered => lowered?,
                     }
                     let index = PartitionIndex(partition.partition);
-                    if !self.placed_well(PartitionId { topic, index }, dir, assigned) {
-                        self.tell_misplaced(partition, dir, assigned);
+                    if !self.is_in_assigned_dir(PartitionId { topic, index }, dir, assigned) {
+                        self.log_misplaced(partition, dir, assigned);
                     }
                     return Ok((log, dir, report));
                 }
                 ExistingLog::Uninitialized => {
                     drop(log);
-                    if let Some((dir, path)) = self.take_name(partition, LogDir::delete_partition)? {
+                    if let Some((dir, path)) = self.release_name(partition, LogDir::delete_partition)? {
                         self.remove(dir, &path)?;
                     }
                 }
                 ExistingLog::OtherTopic => {
                     drop(log);
                     warn!(%partition, %topic, "a log of another topic is set aside");
-                    self.take_name(partition, LogDir::rename_to_stray)?;
+                    self.release_name(partition, LogDir::rename_to_stray)?;
                 }
             }
         }
@@ -105,20 +106,20 @@ impl Dirs {
         config: LogConfig,
         now: host::WallMs,
     ) -> Result<(Log, DirIndex, OpenReport), LogFault> {
-        let dir = self.choose(assigned);
-        if self.has_failed(dir) {
+        let dir = self.choose_dir(assigned);
+        if self.is_offline(dir) {
             // The assigned one did, as the controller is about to hear, or all of them, and the broker is about to end.
-            return Err(self.offline(dir));
+            return Err(self.offline_fault(dir));
         }
-        self.forget_marks(partition, dir)?;
+        self.forget_offsets(partition, dir)?;
         let path = self.dirs[dir.0].log_dir.lock().partition_path(partition);
         let log = Log::create(&self.host, &path, config, topic, now)?;
-        self.placed.lock().insert(partition.clone(), dir);
+        self.locations.lock().insert(partition.clone(), dir);
         owners.claim(partition.clone(), topic);
         Ok((log, dir, OpenReport::default()))
     }
 
-    pub(super) fn offline(&self, dir: DirIndex) -> LogFault {
+    pub(super) fn offline_fault(&self, dir: DirIndex) -> LogFault {
         LogFault::Io {
             operation: "use",
             path: self.dirs[dir.0].path.clone(),
@@ -126,7 +127,7 @@ impl Dirs {
         }
     }
 
-    fn tell(&self, partition: &TopicPartition, report: &OpenReport) {
+    fn log_open_report(&self, partition: &TopicPartition, report: &OpenReport) {
         if !report.stray_files.is_empty() {
             warn!(%partition, files = ?report.stray_files, "files that are no segments of this log are set aside");
         }
@@ -134,27 +135,27 @@ impl Dirs {
             warn!(%partition, segments = report.rebuilt_txn_indexes,
                 "indexes of aborted transactions were missing, changed or not known here; they are made anew from the log");
         }
-        if let Some(cut) = &report.truncated_tail {
-            warn!(%partition, log_end = cut.log_end.0, removed_bytes = cut.removed_bytes, why = %cut.reason,
+        if let Some(truncation) = &report.truncated_tail {
+            warn!(%partition, log_end = truncation.log_end.0, removed_bytes = truncation.removed_bytes, why = %truncation.reason,
                 "a damaged tail was cut off");
         } else if 0 < report.scanned_bytes {
             debug!(%partition, scanned_bytes = report.scanned_bytes, "log recovered");
         }
     }
 
-    fn choose(&self, assigned: DirectoryId) -> DirIndex {
+    fn choose_dir(&self, assigned: DirectoryId) -> DirIndex {
         if let Some(index) = self.dirs.iter().position(|dir| dir.id == assigned) {
             return DirIndex(index);
         }
-        let failed = self.failed.lock().clone();
-        let placed = self.placed.lock();
-        let load = |index: usize| placed.values().filter(|dir| dir.0 == index).count();
+        let failed = self.offline_dirs.lock().clone();
+        let locations = self.locations.lock();
+        let load = |index: usize| locations.values().filter(|dir| dir.0 == index).count();
         let usable = (0..self.dirs.len()).filter(|index| !failed.contains(&DirIndex(*index)));
         DirIndex(usable.min_by_key(|index| load(*index)).unwrap_or(0))
     }
 
     /// Deletes a partition's files: the name is free at once. Returns what is to be removed later, by
-    /// [`Dirs::remove`]; nothing when the name is already another topic's.
+    /// [`LogDirs::remove`]; nothing when the name is already another topic's.
     ///
     /// # Errors
     /// Faults of the disk.
@@ -167,19 +168,19 @@ impl Dirs {
         if !owners.release(partition, topic) {
             return Ok(None);
         }
-        let taken = self.take_name(partition, LogDir::delete_partition)?;
-        self.cuts.lock().forget(partition);
-        self.remove_copies(partition, topic);
-        Ok(taken)
+        let renamed = self.release_name(partition, LogDir::delete_partition)?;
+        self.truncations.lock().forget(partition);
+        self.remove_future_logs(partition, topic);
+        Ok(renamed)
     }
 
     /// Whether the name is this topic's: no later topic has taken it.
-    pub fn has_name(&self, partition: &TopicPartition, topic: TopicId) -> bool {
+    pub fn owns_name(&self, partition: &TopicPartition, topic: TopicId) -> bool {
         self.owners.lock().is_owned_by(partition, topic)
     }
 
     /// Does something to the files of a log if the name is this topic's; no later topic takes it meanwhile.
-    pub fn while_named<T>(
+    pub fn with_name_owned<T>(
         &self,
         partition: &TopicPartition,
         topic: TopicId,
@@ -193,29 +194,29 @@ impl Dirs {
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn set_aside(&self, partition: &TopicPartition) -> Result<(), LogFault> {
+    pub fn rename_as_stray(&self, partition: &TopicPartition) -> Result<(), LogFault> {
         let _owners = self.owners.lock();
-        self.take_name(partition, LogDir::rename_to_stray).map(drop)
+        self.release_name(partition, LogDir::rename_to_stray).map(drop)
     }
 
     /// Renames a partition's directory, so that its name is free.
-    fn take_name(
+    fn release_name(
         &self,
         partition: &TopicPartition,
         rename: fn(&mut LogDir, &TopicPartition) -> Result<PathBuf, LogFault>,
     ) -> Result<Option<(DirIndex, PathBuf)>, LogFault> {
-        let Some(dir) = self.placed.lock().remove(partition) else {
+        let Some(dir) = self.locations.lock().remove(partition) else {
             return Ok(None);
         };
         let renamed = rename(&mut self.dirs[dir.0].log_dir.lock(), partition);
         if renamed.is_err() {
             // It lies where it did, and nobody else may have its name.
-            self.placed.lock().insert(partition.clone(), dir);
+            self.locations.lock().insert(partition.clone(), dir);
         }
         Ok(Some((dir, renamed?)))
     }
 
-    /// Removes what [`Dirs::delete`] renamed.
+    /// Removes what [`LogDirs::delete`] renamed.
     ///
     /// # Errors
     /// Faults of the disk.

@@ -9,7 +9,7 @@ use super::directory::DirIndex;
 
 /// What is written down regularly about one log.
 #[derive(Clone, Debug)]
-pub struct Marks {
+pub struct CheckpointOffsets {
     /// Whose.
     pub partition: TopicPartition,
     /// In which directory.
@@ -23,37 +23,37 @@ pub struct Marks {
     /// Everything before is compacted.
     pub cleaned_upto: Offset,
     /// How often logs had been cut when this was noted.
-    pub cuts: u64,
+    pub truncations: u64,
 }
 
 /// When the marks of a log became void that were noted before.
 #[derive(Debug, Default)]
-pub struct Cuts {
+pub struct Truncations {
     count: u64,
     /// By the count after the cut.
-    since: BTreeMap<TopicPartition, u64>,
+    last_truncation: BTreeMap<TopicPartition, u64>,
 }
 
-impl Cuts {
-    /// How often logs have been cut so far, for [`Marks::cuts`].
+impl Truncations {
+    /// How often logs have been cut so far, for [`CheckpointOffsets::truncations`].
     pub fn count(&self) -> u64 {
         self.count
     }
 
     /// This log is cut: what was noted of it before is void.
-    pub fn void_marks(&mut self, partition: &TopicPartition) {
+    pub fn invalidate(&mut self, partition: &TopicPartition) {
         self.count += 1;
-        self.since.insert(partition.clone(), self.count);
+        self.last_truncation.insert(partition.clone(), self.count);
     }
 
     /// There is no log of this name any more.
     pub fn forget(&mut self, partition: &TopicPartition) {
-        self.since.remove(partition);
+        self.last_truncation.remove(partition);
     }
 
     /// Whether its log was cut after this was noted.
-    pub fn is_void(&self, mark: &Marks) -> bool {
-        let since = self.since.get(&mark.partition);
-        since.is_some_and(|since| mark.cuts < *since)
+    pub fn is_stale(&self, entry: &CheckpointOffsets) -> bool {
+        let since = self.last_truncation.get(&entry.partition);
+        since.is_some_and(|since| entry.truncations < *since)
     }
 }

@@ -9,23 +9,27 @@ use ids::{DirectoryId, PartitionId, TopicId};
 use partition_log::{LogFault, LogSummary, PartitionDir, TopicPartition};
 use tracing::{info, warn};
 
-use super::Dirs;
+use super::LogDirs;
 use super::directory::DirIndex;
 
-impl Dirs {
+impl LogDirs {
     /// Makes the directory of a copy.
     ///
     /// # Errors
     /// Faults of the disk.
-    pub fn begin_copy(&self, partition: &TopicPartition, to: DirIndex) -> Result<PartitionDir, LogFault> {
+    pub fn create_future_log(
+        &self,
+        partition: &TopicPartition,
+        to: DirIndex,
+    ) -> Result<PartitionDir, LogFault> {
         self.dirs[to.0].log_dir.lock().create_future_dir(partition)
     }
 
-    /// A whole copy becomes the log. Returns what is left in `from`, for [`Dirs::remove`].
+    /// A whole copy becomes the log. Returns what is left in `from`, for [`LogDirs::remove`].
     ///
     /// # Errors
     /// Faults of either disk; the log lies where it did.
-    pub fn exchange(
+    pub fn swap_future_log(
         &self,
         id: PartitionId,
         from: DirIndex,
@@ -33,22 +37,22 @@ impl Dirs {
         copy: &PartitionDir,
     ) -> Result<PathBuf, LogFault> {
         let owners = self.owners.lock();
-        if self.has_failed(to) || !owners.is_owned_by(&copy.partition, id.topic) {
-            return Err(self.offline(to));
+        if self.is_offline(to) || !owners.is_owned_by(&copy.partition, id.topic) {
+            return Err(self.offline_fault(to));
         }
         // Two directories are locked only here, behind the names.
-        let (mut here, mut there) = (self.dirs[from.0].log_dir.lock(), self.dirs[to.0].log_dir.lock());
-        self.cuts.lock().void_marks(&copy.partition);
-        let left = here.move_partition(&mut there, copy)?;
-        drop((here, there));
-        self.placed.lock().insert(copy.partition.clone(), to);
-        self.lies_elsewhere(id, to);
-        Ok(left)
+        let (mut source, mut target) = (self.dirs[from.0].log_dir.lock(), self.dirs[to.0].log_dir.lock());
+        self.truncations.lock().invalidate(&copy.partition);
+        let old_path = source.move_partition(&mut target, copy)?;
+        drop((source, target));
+        self.locations.lock().insert(copy.partition.clone(), to);
+        self.mark_misplaced(id, to);
+        Ok(old_path)
     }
 
     /// The copies that the start found, with the topics that they say to be of.
     pub fn unfinished_moves(&self) -> Vec<(DirIndex, PartitionDir, Option<TopicId>)> {
-        let copies: Vec<_> = self.moving.lock().values().flatten().cloned().collect();
+        let copies: Vec<_> = self.future_logs.lock().values().flatten().cloned().collect();
         let with_topic = |(dir, copy): (DirIndex, PartitionDir)| {
             let topic = LogSummary::read(&self.host, &copy.path).topic_id;
             (dir, copy, topic)
@@ -57,50 +61,55 @@ impl Dirs {
     }
 
     /// Makes a copy the log of a partition that has none.
-    pub(super) fn take_over_copy(
+    pub(super) fn promote_future_log(
         &self,
         partition: &TopicPartition,
         topic: TopicId,
         assigned: DirectoryId,
     ) -> Result<(), LogFault> {
-        if self.placed.lock().contains_key(partition) {
+        if self.locations.lock().contains_key(partition) {
             return Ok(());
         }
         let best = self
-            .copies_of(partition, topic)
+            .future_logs_for(partition, topic)
             .into_iter()
             .max_by_key(|(dir, copy)| {
                 let log_end = LogSummary::read(&self.host, &copy.path).log_end;
                 (log_end, self.id(*dir) == assigned)
             });
-        let Some((dir, copy)) = best.filter(|(dir, _)| !self.has_failed(*dir)) else {
+        let Some((dir, copy)) = best.filter(|(dir, _)| !self.is_offline(*dir)) else {
             return Ok(());
         };
         self.dirs[dir.0].log_dir.lock().promote_future_dir(&copy)?;
         info!(%partition, copy = %copy.path.display(), "a log that was being moved is taken over: there is no other");
-        let is_taken = |other: &(DirIndex, PartitionDir)| other.1 == copy;
-        if let Some(copies) = self.moving.lock().get_mut(partition) {
-            copies.retain(|other| !is_taken(other));
+        let is_promoted = |other: &(DirIndex, PartitionDir)| other.1 == copy;
+        if let Some(copies) = self.future_logs.lock().get_mut(partition) {
+            copies.retain(|other| !is_promoted(other));
         }
-        self.placed.lock().insert(partition.clone(), dir);
+        self.locations.lock().insert(partition.clone(), dir);
         Ok(())
     }
 
     /// Removes the copies of a log whose topic is deleted.
-    pub(super) fn remove_copies(&self, partition: &TopicPartition, topic: TopicId) {
-        for (dir, copy) in self.copies_of(partition, topic) {
+    pub(super) fn remove_future_logs(&self, partition: &TopicPartition, topic: TopicId) {
+        for (dir, copy) in self.future_logs_for(partition, topic) {
             if let Err(fault) = self.remove(dir, &copy.path) {
                 warn!(%partition, %fault, "a copy of a deleted log stays behind");
             }
         }
     }
 
-    fn copies_of(&self, partition: &TopicPartition, topic: TopicId) -> Vec<(DirIndex, PartitionDir)> {
-        let copies = self.moving.lock().get(partition).cloned().unwrap_or_default();
-        let is_own = |(_, copy): &(DirIndex, PartitionDir)| {
+    fn future_logs_for(&self, partition: &TopicPartition, topic: TopicId) -> Vec<(DirIndex, PartitionDir)> {
+        let copies = self
+            .future_logs
+            .lock()
+            .get(partition)
+            .cloned()
+            .unwrap_or_default();
+        let matches_topic = |(_, copy): &(DirIndex, PartitionDir)| {
             LogSummary::read(&self.host, &copy.path).topic_id == Some(topic)
         };
-        copies.into_iter().filter(is_own).collect()
+        copies.into_iter().filter(matches_topic).collect()
     }
 }
 
@@ -120,14 +129,14 @@ mod tests {
     const NOW: WallMs = WallMs(1_000_000);
     const MOVED: &str = "orders-0.0123456789abcdef0123456789abcdef-future";
 
-    fn opened(disk: &SimDisk) -> Dirs {
+    fn opened(disk: &SimDisk) -> LogDirs {
         let owner = DirOwner {
             cluster_id: "a cluster".to_owned(),
             node_id: 1,
         };
         let paths = ["/a", "/b"].map(PathBuf::from);
         let locked = crate::storage::dirs::lock(host_on(disk), &paths).unwrap();
-        Dirs::open(locked, Arc::new(SimClock::new(NOW)), &owner).unwrap()
+        LogDirs::open(locked, Arc::new(SimClock::new(NOW)), &owner).unwrap()
     }
 
     fn orders() -> TopicPartition {
@@ -145,7 +154,7 @@ mod tests {
     }
 
     /// Opens the partition of topic 7; where its log lies, and where it ends.
-    fn served(dirs: &Dirs) -> (PathBuf, Offset) {
+    fn served(dirs: &LogDirs) -> (PathBuf, Offset) {
         let topic = ids::TopicId(ids::Uuid::from_bytes([7; 16]));
         let opened = dirs.open_log(&orders(), topic, dirs.id(DirIndex(0)), LogConfig::default(), NOW);
         let (log, _, _) = opened.unwrap();

@@ -10,19 +10,19 @@ use ids::Moment;
 use observe::log_limiter::{LogInterval, LogLimiter};
 
 /// A disk that has room is no longer full when nothing was refused for so long: a quota may be what is used up.
-const OVER_AFTER: Duration = Duration::from_secs(2);
+const RECOVERED_AFTER: Duration = Duration::from_secs(2);
 
 /// What was refused in a directory lately.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Room {
+pub struct ExhaustionState {
     /// For want of room on its disk.
-    full: Refusals,
+    disk_full: Rejections,
     /// For want of anything else.
-    short: Refusals,
+    resources: Rejections,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Refusals {
+enum Rejections {
     /// None as far as is known.
     #[default]
     None,
@@ -34,40 +34,41 @@ enum Refusals {
     },
 }
 
-impl Room {
+impl ExhaustionState {
     /// A write found no room. Returns, where that is to be told now, how many were refused since it was told last.
-    pub fn refused(&mut self, now: Moment) -> Option<u64> {
-        self.full.one_more(now)
+    pub fn record_disk_full(&mut self, now: Moment) -> Option<u64> {
+        self.disk_full.record(now)
     }
 
     /// Something was refused for want of descriptors or memory. Returns the same.
-    pub fn ran_short(&mut self, now: Moment) -> Option<u64> {
-        self.short.one_more(now)
+    pub fn record_shortage(&mut self, now: Moment) -> Option<u64> {
+        self.resources.record(now)
     }
 
     /// Whether the disk is full as far as is known.
     pub fn is_full(&self) -> bool {
-        self.full != Refusals::None
+        self.disk_full != Rejections::None
     }
 
     /// Its file system has room. Returns whether the disk was full, and no longer is.
-    pub fn has_room(&mut self, now: Moment) -> bool {
-        let is_over = matches!(self.full, Refusals::Some { last, .. } if last.after(OVER_AFTER) <= now);
-        if is_over {
-            self.full = Refusals::None;
+    pub fn maybe_clear_full(&mut self, now: Moment) -> bool {
+        let is_cleared =
+            matches!(self.disk_full, Rejections::Some { last, .. } if last.after(RECOVERED_AFTER) <= now);
+        if is_cleared {
+            self.disk_full = Rejections::None;
         }
-        is_over
+        is_cleared
     }
 }
 
-impl Refusals {
-    fn one_more(&mut self, now: Moment) -> Option<u64> {
+impl Rejections {
+    fn record(&mut self, now: Moment) -> Option<u64> {
         let mut limiter = match *self {
-            Refusals::None => LogLimiter::new(now, LogInterval::MINUTE),
-            Refusals::Some { limiter, .. } => limiter,
+            Rejections::None => LogLimiter::new(now, LogInterval::MINUTE),
+            Rejections::Some { limiter, .. } => limiter,
         };
         let count = limiter.record(now);
-        *self = Refusals::Some { limiter, last: now };
+        *self = Rejections::Some { limiter, last: now };
         count
     }
 }
@@ -82,17 +83,19 @@ mod tests {
 
     #[test]
     fn a_full_disk_is_told_when_it_begins_then_once_a_minute_with_a_count_and_when_it_is_over() {
-        let mut room = Room::default();
-        assert!(!room.has_room(at(0)));
-        assert_eq!(room.refused(at(1)), Some(1));
-        let told: Vec<u64> = (2..61).filter_map(|second| room.refused(at(second))).collect();
-        assert!(told.is_empty(), "{told:?}");
-        assert_eq!(room.refused(at(61)), Some(60));
-        assert_eq!(room.refused(at(62)), None);
+        let mut state = ExhaustionState::default();
+        assert!(!state.maybe_clear_full(at(0)));
+        assert_eq!(state.record_disk_full(at(1)), Some(1));
+        let to_log: Vec<u64> = (2..61)
+            .filter_map(|second| state.record_disk_full(at(second)))
+            .collect();
+        assert!(to_log.is_empty(), "{to_log:?}");
+        assert_eq!(state.record_disk_full(at(61)), Some(60));
+        assert_eq!(state.record_disk_full(at(62)), None);
 
-        assert!(!room.has_room(at(63)), "refused a moment ago");
-        assert!(room.has_room(at(64)));
-        assert!(!room.has_room(at(65)));
-        assert_eq!(room.refused(at(66)), Some(1));
+        assert!(!state.maybe_clear_full(at(63)), "refused a moment ago");
+        assert!(state.maybe_clear_full(at(64)));
+        assert!(!state.maybe_clear_full(at(65)));
+        assert_eq!(state.record_disk_full(at(66)), Some(1));
     }
 }

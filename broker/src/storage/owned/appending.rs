@@ -13,59 +13,59 @@ use partition_log::{
 };
 use wire::batch::Batch;
 
-use super::super::event::Wish;
-use super::super::shared::Shared;
-use super::super::ticket::{PartState, Ticket};
-use super::super::told::{Told, Waits};
-use super::{Owned, Unanswered};
+use super::super::event::AppendOptions;
+use super::super::shared::LaneContext;
+use super::super::ticket::{AppendState, DelayedProduce};
+use super::super::told::{Waiter, Waiters};
+use super::{LocalPartition, UnsyncedAppend};
 
-impl Owned {
+impl LocalPartition {
     /// Appends a producer's batch.
     pub fn append(
         &mut self,
-        shared: &Shared,
-        waits: &mut Waits,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
         batch: &Batch,
-        wish: Wish,
-        ticket: (Arc<Ticket>, usize),
+        options: AppendOptions,
+        delayed: (Arc<DelayedProduce>, usize),
     ) {
-        let (acks, began) = (wish.acks, shared.clock.now());
-        let leader_epoch = match self.admits(batch, wish) {
+        let (acks, start) = (options.acks, shared.clock.now());
+        let leader_epoch = match self.check_append(batch, options) {
             Ok(epoch) => epoch,
             Err(refusal) => {
-                self.hosted.traffic.produce_refused();
+                self.handle.traffic.produce_rejected();
                 let log_start = Some(self.log.log_start());
-                ticket
+                delayed
                     .0
-                    .report(ticket.1, PartState::NotAdmitted { refusal, log_start });
+                    .report(delayed.1, AppendState::Rejected { refusal, log_start });
                 return;
             }
         };
-        self.used(shared);
-        let how = LeaderAppendParams {
+        self.touch(shared);
+        let params = LeaderAppendParams {
             leader_epoch,
             now: shared.wall(),
-            origin: wish.origin,
+            origin: options.origin,
         };
         let appended = self
-            .settle_recovery_point(shared)
+            .ensure_recovery_point(shared)
             .map_err(AppendError::Fault)
-            .and_then(|()| self.log.append_as_leader(wish.transaction, batch, how));
-        ticket.0.wrote_for(shared.clock.now().since(began));
+            .and_then(|()| self.log.append_as_leader(options.transaction, batch, params));
+        delayed.0.add_write_time(shared.clock.now().since(start));
         match appended {
             Ok(appended) => {
-                self.count(appended);
-                let unanswered = Unanswered {
+                self.record_append(appended);
+                let pending = UnsyncedAppend {
                     appended,
                     acks,
-                    ticket,
+                    delayed_produce: delayed,
                 };
                 match appended.sync {
                     // Order among the answers of one log is the order of its offsets.
-                    SyncAction::None | SyncAction::Background if self.unanswered.is_empty() => {
-                        self.settle(shared, waits, unanswered);
+                    SyncAction::None | SyncAction::Background if self.unsynced_appends.is_empty() => {
+                        self.complete_append(shared, waiters, pending);
                     }
-                    _ => self.unanswered.push_back(unanswered),
+                    _ => self.unsynced_appends.push_back(pending),
                 }
                 self.write_back(shared);
                 if appended.sync == SyncAction::Background {
@@ -73,114 +73,124 @@ impl Owned {
                 }
             }
             Err(error) => {
-                self.count_failure(&error, batch);
+                self.record_append_failure(&error, batch);
                 let log_start = self.log.log_start();
                 if let AppendError::Fault(fault) = &error {
-                    self.faulted(shared, waits, "an append failed", fault);
+                    self.handle_fault(shared, waiters, "an append failed", fault);
                 }
-                ticket.0.report(ticket.1, PartState::Failed { error, log_start });
+                delayed
+                    .0
+                    .report(delayed.1, AppendState::Failed { error, log_start });
             }
         }
     }
 
-    fn count(&self, appended: AppendInfo) {
+    fn record_append(&self, appended: AppendInfo) {
         match appended.outcome {
             AppendOutcome::Written => {
                 let records = appended.last_offset.next().0 - appended.first_offset.0;
                 let bytes = u64::from(appended.size_bytes);
-                self.hosted
+                self.handle
                     .traffic
                     .produced(u64::try_from(records).unwrap_or(0), bytes);
             }
-            AppendOutcome::Duplicate => self.hosted.traffic.produce_refused(),
+            AppendOutcome::Duplicate => self.handle.traffic.produce_rejected(),
         }
     }
 
     /// As Kafka, only what no client expects counts as a failure.
-    fn count_failure(&self, error: &AppendError, batch: &Batch) {
-        let traffic = &self.hosted.traffic;
+    fn record_append_failure(&self, error: &AppendError, batch: &Batch) {
+        let traffic = &self.handle.traffic;
         match error {
             AppendError::Rejected(AppendRefusal::BatchTooLarge { .. }) => {
                 traffic.too_large(batch.header.size() as u64);
             }
             AppendError::Rejected(_) => traffic.produce_failed(),
-            AppendError::Fault(_) => traffic.produce_refused(),
+            AppendError::Fault(_) => traffic.produce_rejected(),
         }
     }
 
-    fn admits(&self, batch: &Batch, wish: Wish) -> Result<LeaderEpoch, ProduceRefusal> {
-        let is_repeated = || wish.origin == AppendOrigin::Client && self.log.is_duplicate(batch);
-        match wish.under {
-            Some(under) => self
-                .replica
-                .validate_append_in_epoch(under, wish.acks, is_repeated),
-            None => self.replica.validate_append(wish.acks, is_repeated),
+    fn check_append(&self, batch: &Batch, options: AppendOptions) -> Result<LeaderEpoch, ProduceRefusal> {
+        let is_duplicate = || options.origin == AppendOrigin::Client && self.log.is_duplicate(batch);
+        match options.leader_epoch {
+            Some(leader_epoch) => {
+                self.replica
+                    .validate_append_in_epoch(leader_epoch, options.acks, is_duplicate)
+            }
+            None => self.replica.validate_append(options.acks, is_duplicate),
         }
     }
 
     /// Whether there are appends that are answered after a sync.
     pub fn awaits_sync(&self) -> bool {
-        !self.unanswered.is_empty()
+        !self.unsynced_appends.is_empty()
     }
 
     /// Syncs, then answers what waited for it. Where something had run out, that goes on waiting.
-    pub fn sync_and_answer(&mut self, shared: &Shared, waits: &mut Waits) {
-        if self.sync_again.is_some_and(|at| shared.now() < at) {
+    pub fn sync_and_respond(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
+        if self.retry_sync_at.is_some_and(|index| shared.now() < index) {
             return;
         }
-        let began = shared.clock.now();
+        let start = shared.clock.now();
         if let Err(fault) = self.make_durable(shared) {
-            return self.not_durable(shared, waits, &fault);
+            return self.on_sync_failed(shared, waiters, &fault);
         }
-        let took = shared.clock.now().since(began);
-        while let Some(unanswered) = self.unanswered.pop_front() {
-            unanswered.ticket.0.wrote_for(took);
-            self.settle(shared, waits, unanswered);
+        let elapsed = shared.clock.now().since(start);
+        while let Some(pending) = self.unsynced_appends.pop_front() {
+            pending.delayed_produce.0.add_write_time(elapsed);
+            self.complete_append(shared, waiters, pending);
         }
     }
 
     /// What waits for a sync is not told that it is durable any more: whoever sent it asks again. It is in the log all the same.
-    pub(super) fn give_up_answers(&mut self, shared: &Shared, waits: &mut Waits) {
-        while let Some(Unanswered { appended, ticket, .. }) = self.unanswered.pop_front() {
-            let error = AppendError::Fault(self.sync_is_owed());
+    pub(super) fn fail_unsynced_appends(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
+        while let Some(UnsyncedAppend {
+            appended,
+            delayed_produce: delayed,
+            ..
+        }) = self.unsynced_appends.pop_front()
+        {
+            let error = AppendError::Fault(self.pending_sync_fault());
             let log_start = self.log.log_start();
-            ticket.0.report(ticket.1, PartState::Failed { error, log_start });
-            self.grew(shared, waits, appended);
+            delayed
+                .0
+                .report(delayed.1, AppendState::Failed { error, log_start });
+            self.on_log_appended(shared, waiters, appended);
         }
     }
 
     /// The leader holds it: tell the replica, and whoever wants to know no more than that.
-    fn settle(&mut self, shared: &Shared, waits: &mut Waits, unanswered: Unanswered) {
-        let Unanswered {
+    fn complete_append(&mut self, shared: &LaneContext, waiters: &mut Waiters, pending: UnsyncedAppend) {
+        let UnsyncedAppend {
             appended,
             acks,
-            ticket: (ticket, place),
-        } = unanswered;
+            delayed_produce: (delayed, index),
+        } = pending;
         let end = appended.last_offset.next();
         if acks == Acks::All {
-            let waiter = shared.waiter();
-            waits.insert(waiter, Told::Producer(Arc::clone(&ticket), place));
-            ticket.report(place, PartState::Waiting { appended, waiter });
-            self.grew(shared, waits, appended);
+            let waiter = shared.new_waiter_id();
+            waiters.insert(waiter, Waiter::Produce(Arc::clone(&delayed), index));
+            delayed.report(index, AppendState::Waiting { appended, waiter });
+            self.on_log_appended(shared, waiters, appended);
             let effects = match appended.outcome {
                 AppendOutcome::Written => self.replica.await_replication(waiter, end),
                 AppendOutcome::Duplicate => self.replica.await_duplicate_replication(waiter, end),
             };
-            self.carry_out(shared, waits, effects);
+            self.apply_effects(shared, waiters, effects);
         } else {
             let outcome = WaitOutcome::Replicated;
-            ticket.report(place, PartState::Appended { appended, outcome });
-            self.grew(shared, waits, appended);
+            delayed.report(index, AppendState::Appended { appended, outcome });
+            self.on_log_appended(shared, waiters, appended);
         }
     }
 
-    fn grew(&mut self, shared: &Shared, waits: &mut Waits, appended: AppendInfo) {
+    fn on_log_appended(&mut self, shared: &LaneContext, waiters: &mut Waiters, appended: AppendInfo) {
         if appended.outcome != AppendOutcome::Written {
             return;
         }
         let end = LogEnd(appended.last_offset.next());
         let effects = self.replica.on_appended(end, shared.now());
-        self.carry_out(shared, waits, effects);
-        self.hosted.waits.wake(WakeReason::Appended);
+        self.apply_effects(shared, waiters, effects);
+        self.handle.delayed_fetches.wake(WakeReason::Appended);
     }
 }

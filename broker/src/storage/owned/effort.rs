@@ -6,53 +6,56 @@ use partition_log::StoredCompression;
 use wire::batch::Batch;
 use wire::codec::Codec;
 
-use super::super::follower::Work;
-use super::Owned;
+use super::super::follower::FollowerOp;
+use super::LocalPartition;
 
 /// So many bytes are checked and written in about the time that a few hand-overs between threads take.
 const SMALL_BYTES: usize = 256 * 1024;
 /// What a compressed byte counts for: every record is looked at.
-const COMPRESSED: usize = 8;
+const COMPRESSED_COST_FACTOR: usize = 8;
 
 /// What something takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effort {
+pub enum AppendCost {
     /// No file is touched.
-    Memory,
+    InMemory,
     /// One small write into the page cache.
-    OneWrite,
+    SingleWrite,
     /// A sync, files that are opened, or much work.
-    More,
+    Blocking,
 }
 
-impl Owned {
+impl LocalPartition {
     /// Of appending a producer's batch.
-    pub fn effort_of_batch(&self, batch: &Batch) -> Effort {
+    pub fn batch_cost(&self, batch: &Batch) -> AppendCost {
         let size = batch.header.size();
         match (self.log.config().compression, batch.header.attributes.codec()) {
-            (StoredCompression::Producer, Some(Codec::None)) => self.effort_of_write(size),
-            (StoredCompression::Producer, _) => self.effort_of_write(size.saturating_mul(COMPRESSED)),
-            _ => Effort::More,
+            (StoredCompression::Producer, Some(Codec::None)) => self.write_cost(size),
+            (StoredCompression::Producer, _) => self.write_cost(size.saturating_mul(COMPRESSED_COST_FACTOR)),
+            _ => AppendCost::Blocking,
         }
     }
 
     /// Of what a fetch brought.
-    pub fn effort_of_work(&self, work: &Work) -> Effort {
+    pub fn follower_op_cost(&self, op: &FollowerOp) -> AppendCost {
         let start = self.log.log_start().0;
-        match work {
+        match op {
             // A new log start may have to be written down.
-            Work::Append { log_start, .. } if start < log_start.0.0 || self.owes_sync => Effort::More,
-            Work::Append { batches, .. } if batches.is_empty() => Effort::Memory,
-            Work::Append { batches, .. } => self.effort_of_write(batches.len()),
-            Work::Truncate(_) | Work::Restart(_) => Effort::More,
+            FollowerOp::Append { log_start, .. } if start < log_start.0.0 || self.needs_sync => {
+                AppendCost::Blocking
+            }
+            FollowerOp::Append { batches, .. } if batches.is_empty() => AppendCost::InMemory,
+            FollowerOp::Append { batches, .. } => self.write_cost(batches.len()),
+            FollowerOp::Truncate(_) | FollowerOp::Restart(_) => AppendCost::Blocking,
         }
     }
 
-    fn effort_of_write(&self, size: usize) -> Effort {
-        let owes_something = self.owes_sync || self.awaits_sync() || self.log.recovery_point() < self.noted;
-        match size <= SMALL_BYTES && !owes_something && self.log.is_single_write(size) {
-            true => Effort::OneWrite,
-            false => Effort::More,
+    fn write_cost(&self, size: usize) -> AppendCost {
+        let has_pending_work =
+            self.needs_sync || self.awaits_sync() || self.log.recovery_point() < self.checkpointed_point;
+        match size <= SMALL_BYTES && !has_pending_work && self.log.is_single_write(size) {
+            true => AppendCost::SingleWrite,
+            false => AppendCost::Blocking,
         }
     }
 }

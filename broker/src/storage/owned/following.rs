@@ -12,26 +12,26 @@ use ids::{LeaderEpoch, Offset};
 use partition_log::{AppendError, FollowerAppendInfo, LogFault, SyncAction};
 use tracing::{info, warn};
 
-use super::super::follower::{FetchedPart, Work};
-use super::super::shared::Shared;
-use super::super::told::Waits;
-use super::Owned;
+use super::super::follower::{FetchedData, FollowerOp};
+use super::super::shared::LaneContext;
+use super::super::told::Waiters;
+use super::LocalPartition;
 
-impl Owned {
+impl LocalPartition {
     /// This broker fetched from the leader.
-    pub fn fetched(&mut self, shared: &Shared, waits: &mut Waits, part: FetchedPart) {
+    pub fn on_fetched(&mut self, shared: &LaneContext, waiters: &mut Waiters, part: FetchedData) {
         if self.replica.check_follower_epoch(part.leader_epoch).is_err() {
-            part.nobody_is_here();
+            part.discard();
             return;
         }
         // An answer without records touches no file, and there are two a second for each idle replica.
-        if !part.work.is_empty() {
-            self.used(shared);
+        if !part.op.is_empty() {
+            self.touch(shared);
         }
         let outcome = self
-            .follow(shared, waits, part.work, part.leader_epoch)
+            .apply_follower_op(shared, waiters, part.op, part.leader_epoch)
             .unwrap_or_else(|fault| {
-                self.faulted(shared, waits, "following failed", &fault);
+                self.handle_fault(shared, waiters, "following failed", &fault);
                 match fault.is_retriable() {
                     true => LogWriteOutcome::DiskFull,
                     false => LogWriteOutcome::Failed,
@@ -41,20 +41,20 @@ impl Owned {
         let _ = part.done.send(outcome);
     }
 
-    fn follow(
+    fn apply_follower_op(
         &mut self,
-        shared: &Shared,
-        waits: &mut Waits,
-        work: Work,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
+        op: FollowerOp,
         leader_epoch: LeaderEpoch,
     ) -> Result<LogWriteOutcome, LogFault> {
         // The leader takes whatever it is asked for next as a sign that the rest is safe here.
-        self.settle_sync(shared)?;
-        match work {
-            Work::Append {
+        self.ensure_synced(shared)?;
+        match op {
+            FollowerOp::Append {
                 from,
                 batches,
-                watermark,
+                high_watermark,
                 log_start,
             } => {
                 if self.log.log_end() != from {
@@ -63,15 +63,15 @@ impl Owned {
                 if !batches.is_empty() {
                     match self.append_fetched(shared, &batches, leader_epoch) {
                         Ok(appended) => {
-                            self.hosted.traffic.replicated_in(u64::from(appended.size_bytes));
+                            self.handle.traffic.replicated_in(u64::from(appended.size_bytes));
                             let end = LogEnd(appended.log_end);
                             let effects = self.replica.on_appended(end, shared.now());
-                            self.carry_out(shared, waits, effects);
+                            self.apply_effects(shared, waiters, effects);
                             self.write_back(shared);
                             self.sync_as_needed(appended.sync, shared)?;
                         }
                         Err(AppendError::Rejected(refusal)) => {
-                            warn!(partition = %self.hosted.name, %refusal, "fetched batches do not fit");
+                            warn!(partition = %self.handle.name, %refusal, "fetched batches do not fit");
                             return Ok(LogWriteOutcome::CorruptRecords);
                         }
                         Err(AppendError::Fault(fault)) => {
@@ -81,57 +81,57 @@ impl Owned {
                         }
                     }
                 }
-                self.publish_lag(watermark);
-                let effects = self.replica.apply_leader_offsets(watermark, log_start);
-                self.carry_out(shared, waits, effects);
+                self.publish_lag(high_watermark);
+                let effects = self.replica.apply_leader_offsets(high_watermark, log_start);
+                self.apply_effects(shared, waiters, effects);
             }
-            Work::Truncate(end) => self.truncate(shared, end)?,
-            Work::Restart(start) => {
-                self.note_cut(shared, start.0)?;
-                let cut = self.log.truncate_fully_and_start_at(start.0);
+            FollowerOp::Truncate(end) => self.truncate(shared, end)?,
+            FollowerOp::Restart(start) => {
+                self.checkpoint_truncation(shared, start.0)?;
+                let truncated = self.log.truncate_fully_and_start_at(start.0);
                 self.replica.on_truncated_fully(start);
-                self.sync_as_needed(cut?, shared)?;
-                info!(partition = %self.hosted.name, log_start = start.0.0, "begun anew at the leader's log start");
-                self.publish_watermark(self.watermark());
-                self.hosted.waits.wake(WakeReason::RoleChanged);
+                self.sync_as_needed(truncated?, shared)?;
+                info!(partition = %self.handle.name, log_start = start.0.0, "begun anew at the leader's log start");
+                self.publish_high_watermark(self.high_watermark());
+                self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
             }
         }
         Ok(LogWriteOutcome::Done(self.local_log()))
     }
 
-    fn truncate(&mut self, shared: &Shared, end: Offset) -> Result<(), LogFault> {
-        self.note_cut(shared, end)?;
+    fn truncate(&mut self, shared: &LaneContext, end: Offset) -> Result<(), LogFault> {
+        self.checkpoint_truncation(shared, end)?;
         let committed = self.log.bounds().high_watermark.0;
-        let cut = self.log.truncate_to(end);
+        let truncated = self.log.truncate_to(end);
         // However far that came, the replica knows where the log ends.
-        let held = self.log.log_end();
-        self.replica.on_truncated(LogEnd(held));
-        if let Ok(records @ 1..) = u64::try_from(committed - held.0) {
-            shared.metrics.committed_cut.inc_by(records);
-            warn!(partition = %self.hosted.name, records, from = held.0, "committed records are cut off: an unclean election has given them up");
+        let new_end = self.log.log_end();
+        self.replica.on_truncated(LogEnd(new_end));
+        if let Ok(records @ 1..) = u64::try_from(committed - new_end.0) {
+            shared.metrics.committed_truncated.inc_by(records);
+            warn!(partition = %self.handle.name, records, from = new_end.0, "committed records are cut off: an unclean election has given them up");
         }
-        let sync = cut?;
+        let sync = truncated?;
         // Whole batches go.
-        self.note_cut(shared, held)?;
+        self.checkpoint_truncation(shared, new_end)?;
         self.sync_as_needed(sync, shared)?;
-        info!(partition = %self.hosted.name, log_end = held.0, "truncated to the leader's history");
-        self.publish_watermark(self.watermark());
-        self.hosted.waits.wake(WakeReason::RoleChanged);
+        info!(partition = %self.handle.name, log_end = new_end.0, "truncated to the leader's history");
+        self.publish_high_watermark(self.high_watermark());
+        self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
         Ok(())
     }
 
     fn append_fetched(
         &mut self,
-        shared: &Shared,
+        shared: &LaneContext,
         batches: &Bytes,
         leader_epoch: LeaderEpoch,
     ) -> Result<FollowerAppendInfo, AppendError> {
-        self.settle_recovery_point(shared).map_err(AppendError::Fault)?;
+        self.ensure_recovery_point(shared).map_err(AppendError::Fault)?;
         let epoch = leader_epoch;
         self.log.append_as_follower(batches, epoch, shared.wall())
     }
 
-    fn sync_as_needed(&mut self, need: SyncAction, shared: &Shared) -> Result<(), LogFault> {
+    fn sync_as_needed(&mut self, need: SyncAction, shared: &LaneContext) -> Result<(), LogFault> {
         match need {
             SyncAction::None => Ok(()),
             SyncAction::Background => {
@@ -143,9 +143,9 @@ impl Owned {
     }
 
     /// How much of what is committed is still missing here.
-    fn publish_lag(&self, leaders: HighWatermark) {
-        let missing = leaders.0.0.saturating_sub(self.log.log_end().0);
+    fn publish_lag(&self, leader_hwm: HighWatermark) {
+        let missing = leader_hwm.0.0.saturating_sub(self.log.log_end().0);
         let missing = u64::try_from(missing).unwrap_or(0);
-        self.hosted.lag.store(missing, Ordering::Relaxed);
+        self.handle.lag.store(missing, Ordering::Relaxed);
     }
 }

@@ -10,127 +10,130 @@ use ids::{DirectoryId, PartitionId};
 use partition_log::{Log, LogFault, SyncJob, SyncReceipt, TopicPartition};
 use tracing::{info, warn};
 
-use super::super::dirs::Marks;
+use super::super::dirs::CheckpointOffsets;
 use super::super::event::LaneHandle;
-use super::super::hosted::{Hosted, Seen};
-use super::super::shared::{Doomed, LogConfigs, Shared};
-use super::super::told::Waits;
-use super::super::waiting_fetches::WaitingFetches;
-use super::Owned;
+use super::super::hosted::{PartitionHandle, ReplicaSnapshot};
+use super::super::shared::{LaneContext, LogConfigs, PendingDeletion};
+use super::super::told::Waiters;
+use super::super::waiting_fetches::DelayedFetches;
+use super::LocalPartition;
 use crate::convert;
 
 /// Why a log is not open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unopened {
+pub enum OpenFailure {
     /// Something had run out, such as room on the disk: to be tried again.
-    NoRoom,
+    Retriable,
     /// Nothing changes by trying again.
-    ForGood,
+    Permanent,
 }
 
-impl Owned {
+impl LocalPartition {
     /// Opens the log, or creates it, and takes up the role.
     ///
     /// # Errors
     /// Why not. The partition then stays out of service: until there is room, or for good when the disk failed, which
     /// the heartbeat tells the controller.
     pub fn open(
-        shared: &Shared,
-        waits: &mut Waits,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
         lane: &LaneHandle,
         assignment: ReplicaAssignment,
         configs: &mut LogConfigs<'_>,
-    ) -> Result<Owned, Unopened> {
+    ) -> Result<LocalPartition, OpenFailure> {
         let id = assignment.partition;
         let topic = configs.image.topics.get(&id.topic);
-        let topic = topic.ok_or(Unopened::ForGood)?.name.clone();
+        let topic = topic.ok_or(OpenFailure::Permanent)?.name.clone();
         let name = TopicPartition {
             topic,
             partition: id.index.0,
         };
-        let (config, assigned) = (configs.get(shared, id), directory_of(&assignment));
+        let (config, assigned) = (configs.get(shared, id), assigned_directory(&assignment));
         let opened = shared
             .dirs
             .open_log(&name, id.topic, assigned, config, shared.wall());
-        let (log, dir, report) = opened.map_err(|fault| unopened(shared, id, (&name, assigned), &fault))?;
+        let (log, dir, report) =
+            opened.map_err(|fault| report_open_failure(shared, id, (&name, assigned), &fault))?;
         let now = shared.now();
-        let facts = convert::facts(log.bounds());
-        let (replica, effects) = Replica::open(assignment, facts, shared.lag_max, now);
-        let traffic = shared.metrics.traffic.of(id.topic, &name.topic);
-        let hosted = Arc::new(Hosted {
+        let offsets = convert::log_offsets(log.bounds());
+        let (replica, effects) = Replica::open(assignment, offsets, shared.lag_max, now);
+        let traffic = shared.metrics.traffic.for_topic(id.topic, &name.topic);
+        let handle = Arc::new(PartitionHandle {
             id,
             name,
             lane: lane.clone(),
             log: log.view(),
             dir: dir.0.into(),
-            seen: ArcSwap::from_pointee(Seen::of(&replica, None)),
-            waits: WaitingFetches::default(),
+            snapshot: ArcSwap::from_pointee(ReplicaSnapshot::new(&replica, None)),
+            delayed_fetches: DelayedFetches::default(),
             followers: Default::default(),
             traffic,
             lag: AtomicU64::new(0),
             producers: 0.into(),
-            held_since_ms: i64::MAX.into(),
+            lso_blocked_since_ms: i64::MAX.into(),
         });
-        if shared.partitions.insert(Arc::clone(&hosted)) {
-            info!(partition = %hosted.name, "the log is open now: its partition is served here again");
+        if shared.partitions.insert(Arc::clone(&handle)) {
+            info!(partition = %handle.name, "the log is open now: its partition is served here again");
         }
-        let noted = shared
+        let checkpointed_point = shared
             .dirs
-            .written_recovery_point(&hosted.name, dir)
+            .checkpointed_recovery_point(&handle.name, dir)
             .max(log.first_dirty_offset());
-        let mut owned = Owned {
+        let mut local = LocalPartition {
             replica,
             log,
             dir,
-            noted,
-            hosted,
-            unanswered: VecDeque::new(),
+            checkpointed_point,
+            handle,
+            unsynced_appends: VecDeque::new(),
             last_used: now,
             files_are_open: true,
             synced_at: now,
-            owes_sync: false,
+            needs_sync: false,
             not_synced_since: None,
-            sync_again: None,
-            put_away_at: ids::Offset::ZERO,
-            oldest_open: None,
+            retry_sync_at: None,
+            idle_synced_to: ids::Offset::ZERO,
+            first_unstable_offset: None,
         };
-        owned.publish_watermark(facts.high_watermark);
-        owned.carry_out(shared, waits, effects);
+        local.publish_high_watermark(offsets.high_watermark);
+        local.apply_effects(shared, waiters, effects);
         // Thousands may be opened in one go, and few of them are written to at once.
-        owned.save_recovery(shared, waits, &report);
-        owned.put_away(shared, Log::release_after_open);
-        Ok(owned)
+        local.checkpoint_recovery(shared, waiters, &report);
+        local.release_files(shared, Log::release_after_open);
+        Ok(local)
     }
 
     /// The replica leaves this broker, or its topic is gone.
-    pub fn delete(mut self, shared: &Shared, waits: &mut Waits) {
-        shared.partitions.remove(self.hosted.id);
+    pub fn delete(mut self, shared: &LaneContext, waiters: &mut Waiters) {
+        shared.partitions.remove(self.handle.id);
         let offline = Replica::offline(self.replica.assignment().clone(), shared.lag_max);
         let ended = std::mem::replace(&mut self.replica, offline);
         let effects = ended.remove();
-        self.carry_out(shared, waits, effects);
+        self.apply_effects(shared, waiters, effects);
         let delay = self.log.config().file_delete_delay;
         drop(self.log);
-        match shared.dirs.delete(&self.hosted.name, self.hosted.id.topic) {
+        match shared.dirs.delete(&self.handle.name, self.handle.id.topic) {
             Ok(Some((dir, path))) => {
-                info!(partition = %self.hosted.name, "log deleted");
-                shared.remove_later(delay, Doomed::Partition(dir, path));
+                info!(partition = %self.handle.name, "log deleted");
+                shared.remove_later(delay, PendingDeletion::Partition(dir, path));
             }
             Ok(None) => {}
-            Err(fault) => shared
-                .dirs
-                .report(self.dir, "a log cannot be deleted", &self.hosted.name, &fault),
+            Err(fault) => {
+                shared
+                    .dirs
+                    .report_fault(self.dir, "a log cannot be deleted", &self.handle.name, &fault)
+            }
         }
     }
 
     /// Writes down what the log still has in memory. What must then be made durable, if anything, is done beside that of
-    /// other logs; [`Owned::closed`] follows.
+    /// other logs; [`LocalPartition::on_closed`] follows.
     ///
     /// # Errors
     /// Faults of the disk: the log is recovered at the next start.
-    pub fn close(&mut self, shared: &Shared) -> Result<Option<SyncJob>, LogFault> {
-        shared.partitions.remove(self.hosted.id);
-        if shared.dirs.has_failed(self.dir) {
+    pub fn close(&mut self, shared: &LaneContext) -> Result<Option<SyncJob>, LogFault> {
+        shared.partitions.remove(self.handle.id);
+        if shared.dirs.is_offline(self.dir) {
             return Ok(None);
         }
         if self.log.needs_rewrite() {
@@ -142,37 +145,43 @@ impl Owned {
     /// Closes it after all, if something had run out: beside it no other log has files open now.
     ///
     /// # Errors
-    /// As [`Owned::close`].
-    pub fn close_alone(&mut self, shared: &Shared) -> Result<Option<SyncReceipt>, LogFault> {
+    /// As [`LocalPartition::close`].
+    pub fn retry_close(&mut self, shared: &LaneContext) -> Result<Option<SyncReceipt>, LogFault> {
         let job = self.close(shared)?;
         job.map(|job| job.run()).transpose()
     }
 
     /// The log is closed in order, or could not be. What is written into the checkpoints then.
-    pub fn closed(mut self, shared: &Shared, closed: Result<Option<SyncReceipt>, LogFault>) -> Option<Marks> {
+    pub fn on_closed(
+        mut self,
+        shared: &LaneContext,
+        closed: Result<Option<SyncReceipt>, LogFault>,
+    ) -> Option<CheckpointOffsets> {
         match closed {
             Ok(Some(synced)) => self.log.finish_sync(synced),
             Ok(None) => {}
             Err(fault) => {
-                self.report(shared, "a log cannot be closed", &fault);
-                shared.dirs.was_not_closed(self.dir);
+                self.report_fault(shared, "a log cannot be closed", &fault);
+                shared.dirs.mark_unclean(self.dir);
             }
         }
         // Of a log that could not be closed, too: its recovery point says how much of it is safe.
-        self.marks(shared)
+        self.checkpoint_offsets(shared)
     }
 }
 
 /// A log cannot be opened. An operator is told so once, and why, and what to do; clients are told that it is the disk.
-fn unopened(
-    shared: &Shared,
+fn report_open_failure(
+    shared: &LaneContext,
     id: PartitionId,
     (name, assigned): (&TopicPartition, DirectoryId),
     fault: &LogFault,
-) -> Unopened {
-    let dir = shared.dirs.holding(name, assigned);
-    shared.dirs.report(dir, "a log cannot be opened", name, fault);
-    let is_new = shared.partitions.cannot_be_opened(id);
+) -> OpenFailure {
+    let dir = shared.dirs.dir_for(name, assigned);
+    shared
+        .dirs
+        .report_fault(dir, "a log cannot be opened", name, fault);
+    let is_new = shared.partitions.mark_offline(id);
     let next = match fault {
         LogFault::DiskFull { .. } => Some("make room on that disk: it is then opened by itself"),
         LogFault::Exhausted { .. } => {
@@ -189,13 +198,13 @@ fn unopened(
         warn!(partition = %name, why = %fault, next, "a log cannot be opened: its partition is not served here");
     }
     match fault {
-        LogFault::DiskFull { .. } | LogFault::Exhausted { .. } => Unopened::NoRoom,
-        LogFault::Io { .. } | LogFault::Corrupt { .. } => Unopened::ForGood,
+        LogFault::DiskFull { .. } | LogFault::Exhausted { .. } => OpenFailure::Retriable,
+        LogFault::Io { .. } | LogFault::Corrupt { .. } => OpenFailure::Permanent,
     }
 }
 
 /// The directory that the image assigns to this replica.
-pub(super) fn directory_of(assignment: &ReplicaAssignment) -> DirectoryId {
+pub(super) fn assigned_directory(assignment: &ReplicaAssignment) -> DirectoryId {
     let directory = assignment.state.directory_on(assignment.me);
     directory.unwrap_or(DirectoryId::UNASSIGNED)
 }

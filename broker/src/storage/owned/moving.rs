@@ -3,44 +3,60 @@
 use ids::Offset;
 use partition_log::{FutureLog, LogFault};
 
-use super::super::moves::{LastStep, Move};
-use super::super::shared::{Doomed, Shared};
-use super::super::told::Waits;
-use super::Owned;
+use super::super::moves::{FinishMove, LogMove};
+use super::super::shared::{LaneContext, PendingDeletion};
+use super::super::told::Waiters;
+use super::LocalPartition;
 
-impl Owned {
+impl LocalPartition {
     /// The last step of a move.
-    pub fn moved(&mut self, shared: &Shared, waits: &mut Waits, step: LastStep) {
-        let LastStep {
-            wish,
+    pub fn finish_move(&mut self, shared: &LaneContext, waiters: &mut Waiters, step: FinishMove) {
+        let FinishMove {
+            log_move,
             mut copy,
             reply,
         } = step;
         if self.is_offline() {
             return;
         }
-        let moved = self.go_on_in(shared, &wish, &mut copy);
-        if self.awaits_sync() || self.owes_sync {
-            self.sync_and_answer(shared, waits);
+        let moved = self.switch_to_future_log(shared, &log_move, &mut copy);
+        if self.awaits_sync() || self.needs_sync {
+            self.sync_and_respond(shared, waiters);
         }
         // The broker may be stopping.
         drop(reply.send((copy, moved)));
     }
 
-    fn go_on_in(&mut self, shared: &Shared, wish: &Move, copy: &mut FutureLog) -> Result<bool, LogFault> {
-        let Some(whole) = self.log.complete_copy(copy, self.hosted.id.topic)? else {
+    fn switch_to_future_log(
+        &mut self,
+        shared: &LaneContext,
+        log_move: &LogMove,
+        copy: &mut FutureLog,
+    ) -> Result<bool, LogFault> {
+        let Some(complete) = self.log.complete_copy(copy, self.handle.id.topic)? else {
             return Ok(false);
         };
-        let (from, mut left) = (self.dir, None);
-        let path = wish.copy.path.with_file_name(self.hosted.name.to_string());
-        self.log.switch_to_future(whole, &path, || {
-            left = Some(shared.dirs.exchange(self.hosted.id, from, wish.to, &wish.copy)?);
+        let (from, mut old_path) = (self.dir, None);
+        let path = log_move
+            .future_dir
+            .path
+            .with_file_name(self.handle.name.to_string());
+        self.log.switch_to_future(complete, &path, || {
+            old_path = Some(shared.dirs.swap_future_log(
+                self.handle.id,
+                from,
+                log_move.to,
+                &log_move.future_dir,
+            )?);
             Ok(())
         })?;
-        (self.dir, self.noted) = (wish.to, Offset::ZERO);
-        self.hosted.lies_in(wish.to);
-        if let Some(left) = left {
-            shared.remove_later(self.log.config().file_delete_delay, Doomed::Partition(from, left));
+        (self.dir, self.checkpointed_point) = (log_move.to, Offset::ZERO);
+        self.handle.set_dir(log_move.to);
+        if let Some(old_path) = old_path {
+            shared.remove_later(
+                self.log.config().file_delete_delay,
+                PendingDeletion::Partition(from, old_path),
+            );
         }
         Ok(true)
     }

@@ -5,46 +5,46 @@ use partition_log::CleanupPolicy;
 use tokio::sync::oneshot;
 use tracing::info;
 
-use super::super::event::{Deletion, DeletionFailure};
-use super::super::shared::{Doomed, Shared};
-use super::super::told::{Told, Waits};
-use super::Owned;
+use super::super::event::{DelayedDeleteRecords, DeletionFailure};
+use super::super::shared::{LaneContext, PendingDeletion};
+use super::super::told::{Waiter, Waiters};
+use super::LocalPartition;
 
-impl Owned {
+impl LocalPartition {
     /// Moves the log start up to `before`, −1 being the watermark, and waits for the replicas (L-27).
     ///
     /// # Errors
     /// Why not.
     pub fn delete_records(
         &mut self,
-        shared: &Shared,
-        waits: &mut Waits,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
         before: i64,
-    ) -> Result<Deletion, DeletionFailure> {
+    ) -> Result<DelayedDeleteRecords, DeletionFailure> {
         let start = self
             .replica
             .validate_delete_records(before)
             .map_err(DeletionFailure::Refused)?;
         if self.log.config().cleanup == CleanupPolicy::Compact {
-            return Err(DeletionFailure::NotByPolicy);
+            return Err(DeletionFailure::PolicyViolation);
         }
         if let Err(error) = self.log.increment_log_start(start.0) {
-            self.log_start_stays(shared, waits, &error);
+            self.on_log_start_error(shared, waiters, &error);
             return Err(DeletionFailure::Fault);
         }
-        info!(partition = %self.hosted.name, log_start = start.0.0, "records deleted");
+        info!(partition = %self.handle.name, log_start = start.0.0, "records deleted");
         let moved = self.replica.on_log_start_moved(start);
-        self.carry_out(shared, waits, moved);
-        let waiter = shared.waiter();
+        self.apply_effects(shared, waiters, moved);
+        let waiter = shared.new_waiter_id();
         let (sender, outcome) = oneshot::channel();
-        waits.insert(waiter, Told::Deleter(sender));
+        waiters.insert(waiter, Waiter::DeleteRecords(sender));
         let effects = self.replica.await_low_watermark(waiter, start);
-        self.carry_out(shared, waits, effects);
+        self.apply_effects(shared, waiters, effects);
         if shared.dirs.is_any_full() {
             // Whoever deletes now does it for the room.
-            self.retain(shared, waits);
+            self.apply_retention(shared, waiters);
         }
-        Ok(Deletion { waiter, outcome })
+        Ok(DelayedDeleteRecords { waiter, outcome })
     }
 
     /// Where the logs of all replicas that are alive start at the latest.
@@ -53,7 +53,7 @@ impl Owned {
     }
 
     /// Deletes what retention allows, and forgets silent producers.
-    pub fn retain(&mut self, shared: &Shared, waits: &mut Waits) {
+    pub fn apply_retention(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
         if self.is_offline() {
             return;
         }
@@ -64,13 +64,13 @@ impl Owned {
             Ok(deleted) => {
                 let start = LogStart(self.log.log_start());
                 let moved = self.replica.on_log_start_moved(start);
-                self.carry_out(shared, waits, moved);
-                info!(partition = %self.hosted.name, segments = deleted.len(), log_start = self.log.log_start().0,
+                self.apply_effects(shared, waiters, moved);
+                info!(partition = %self.handle.name, segments = deleted.len(), log_start = self.log.log_start().0,
                     "old segments go");
                 let paths = deleted.into_iter().flat_map(|segment| segment.paths).collect();
-                shared.remove_later(self.log.config().file_delete_delay, Doomed::Files(paths));
+                shared.remove_later(self.log.config().file_delete_delay, PendingDeletion::Files(paths));
             }
-            Err(fault) => self.faulted(shared, waits, "old segments cannot be deleted", &fault),
+            Err(fault) => self.handle_fault(shared, waiters, "old segments cannot be deleted", &fault),
         }
     }
 }

@@ -6,20 +6,23 @@ use broker_core::produce::Acks;
 use partition_log::{ActiveProducer, TxnProducer, VerificationStatus};
 use tokio::sync::oneshot;
 
-use super::super::shared::Shared;
-use super::Owned;
+use super::super::shared::LaneContext;
+use super::LocalPartition;
 
-impl Owned {
+impl LocalPartition {
     /// Gives a guard if it leads.
-    pub fn guard(
+    pub fn start_verification(
         &mut self,
-        shared: &Shared,
-        entrant: TxnProducer,
+        shared: &LaneContext,
+        txn_producer: TxnProducer,
         reply: oneshot::Sender<VerificationStatus>,
     ) {
-        if let Ok(under) = self.replica.validate_append(Acks::Leader, || false) {
+        if let Ok(leader_epoch) = self.replica.validate_append(Acks::Leader, || false) {
             // Whoever asked may have gone.
-            let _ = reply.send(self.log.start_verification(entrant, under, shared.wall()));
+            let _ = reply.send(
+                self.log
+                    .start_verification(txn_producer, leader_epoch, shared.wall()),
+            );
         }
     }
 
@@ -29,19 +32,21 @@ impl Owned {
     }
 
     /// Tells those who look at metrics.
-    pub(super) fn publish_producers(&mut self, shared: &Shared) {
+    pub(super) fn publish_producers(&mut self, shared: &LaneContext) {
         let oldest = self
             .log
             .open_transactions()
             .next()
             .and_then(|it| it.txn_first_offset);
-        if self.oldest_open != oldest {
-            self.oldest_open = oldest;
+        if self.first_unstable_offset != oldest {
+            self.first_unstable_offset = oldest;
             // Not the time of its records, which may be that of events long past.
             let since_ms = oldest.map_or(i64::MAX, |_| shared.wall().0);
-            self.hosted.held_since_ms.store(since_ms, Ordering::Relaxed);
+            self.handle
+                .lso_blocked_since_ms
+                .store(since_ms, Ordering::Relaxed);
         }
-        self.hosted
+        self.handle
             .producers
             .store(self.log.producer_count(), Ordering::Relaxed);
     }

@@ -8,24 +8,24 @@ use broker_core::replica::ServingState;
 use host::SyncFault;
 use ids::Offset;
 
-use super::super::dirs::{DirIndex, Loading};
-use super::super::follower::Work;
-use super::super::testing::{Follower, batch, clean_stop, dirs_on, image};
+use super::super::dirs::{DirIndex, LogLoading};
+use super::super::follower::FollowerOp;
+use super::super::testing::{Follower, batch, clean_shutdown_marker, dirs_on, image};
 
 #[test]
 fn a_failed_sync_takes_the_directory_offline_and_ends_no_process() {
     let follower = Follower::new();
     follower.append(0, 2, b'a');
     follower.disk.fail_next_sync(SyncFault::Fails);
-    let outcome = follower.try_work(Work::Append {
+    let outcome = follower.try_apply(FollowerOp::Append {
         from: Offset(6),
         batches: batch(6, b'a'),
-        watermark: HighWatermark(Offset(0)),
+        high_watermark: HighWatermark(Offset(0)),
         log_start: LogStart(Offset(0)),
     });
 
     assert!(matches!(outcome, LogWriteOutcome::Failed), "{outcome:?}");
-    assert!(follower.dirs.has_failed(DirIndex(0)));
+    assert!(follower.dirs.is_offline(DirIndex(0)));
     assert_eq!(follower.serving(), Some(ServingState::Offline));
 }
 
@@ -33,15 +33,20 @@ fn a_failed_sync_takes_the_directory_offline_and_ends_no_process() {
 #[test]
 fn a_directory_is_not_marked_clean_when_a_log_could_not_be_synced() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), ReplicaChange::Update);
+    follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 3, b'a');
     follower.disk.fail_next_sync(SyncFault::Fails);
 
-    let marks = follower.close();
+    let offsets = follower.close();
 
-    assert!(marks.iter().all(|mark| mark.recovery_point.0 == 0), "{marks:?}");
-    let stopped = follower.dirs.mark_clean(&clean_stop(), Loading::Finished);
+    assert!(
+        offsets.iter().all(|entry| entry.recovery_point.0 == 0),
+        "{offsets:?}"
+    );
+    let stopped = follower
+        .dirs
+        .mark_clean_shutdown(&clean_shutdown_marker(), LogLoading::Finished);
     assert!(stopped.is_ok());
     follower.disk.crash(0);
-    assert_eq!(dirs_on(&follower.disk).clean_stop(), None);
+    assert_eq!(dirs_on(&follower.disk).clean_shutdown_marker(), None);
 }

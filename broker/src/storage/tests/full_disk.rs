@@ -11,13 +11,13 @@ use ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch};
 use metadata::image::Image;
 use partition_log::LogFault;
 
-use super::super::dirs::{DirIndex, Loading};
-use super::super::follower::Work;
-use super::super::hosted::NotHere;
-use super::super::testing::{EPOCH, Follower, ORDERS, batch, clean_stop, dirs_on, image, name};
+use super::super::dirs::{DirIndex, LogLoading};
+use super::super::follower::FollowerOp;
+use super::super::hosted::PartitionUnavailable;
+use super::super::testing::{EPOCH, Follower, ORDERS, batch, clean_shutdown_marker, dirs_on, image, name};
 
 /// Broker 1 leads from now on.
-fn led_by_me() -> Arc<Image> {
+fn image_as_leader() -> Arc<Image> {
     let mut image = (*image("1000000")).clone();
     let topic = Arc::make_mut(image.topics.get_mut(&ORDERS.topic).unwrap());
     let partition = Arc::make_mut(topic.partitions.get_mut(&ORDERS.index).unwrap());
@@ -43,9 +43,9 @@ fn a_broker_begins_to_lead_on_a_full_disk() {
     follower.append(0, 3, b'a');
     follower.disk.set_capacity(Some(0));
 
-    follower.told(&led_by_me(), ReplicaChange::MakeLeader);
+    follower.apply_metadata(&image_as_leader(), ReplicaChange::MakeLeader);
 
-    assert!(!follower.dirs.has_failed(DirIndex(0)));
+    assert!(!follower.dirs.is_offline(DirIndex(0)));
     let serving = follower.serving().unwrap();
     assert!(
         matches!(serving, ServingState::Leader { epoch_start, .. } if epoch_start == LogEnd(Offset(9))),
@@ -61,15 +61,15 @@ fn a_replica_knows_what_came_before_the_disk_was_full() {
     let fetched: Vec<u8> = (0..6_000).flat_map(|n| batch(3 * n, b'a').to_vec()).collect();
     // Its first segment has room, the second one has not.
     follower.disk.set_capacity(Some(1_500_000));
-    let log = follower.work(Work::Append {
+    let log = follower.apply(FollowerOp::Append {
         from: Offset(0),
         batches: fetched.into(),
-        watermark: HighWatermark(Offset(0)),
+        high_watermark: HighWatermark(Offset(0)),
         log_start: LogStart(Offset(0)),
     });
     assert!(Offset(0) < log.end.0 && log.end.0 < Offset(18_000), "{log:?}");
 
-    follower.told(&led_by_me(), ReplicaChange::MakeLeader);
+    follower.apply_metadata(&image_as_leader(), ReplicaChange::MakeLeader);
 
     let serving = follower.serving().unwrap();
     assert!(
@@ -83,7 +83,7 @@ fn a_replica_knows_what_came_before_the_disk_was_full() {
 #[test]
 fn a_broker_leads_after_a_restart_on_a_full_disk() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), ReplicaChange::Update);
+    follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
     // More than a segment: the index of the first one is written as soon as it is made again.
     follower.append(0, 4_000, b'a');
     let disk = follower.killed();
@@ -94,15 +94,15 @@ fn a_broker_leads_after_a_restart_on_a_full_disk() {
     }
     disk.set_capacity(Some(0));
 
-    let again = Follower::on(disk);
-    again.told(&led_by_me(), ReplicaChange::Create);
+    let again = Follower::with_disk(disk);
+    again.apply_metadata(&image_as_leader(), ReplicaChange::Create);
 
     let serving = again.serving();
     assert!(
         matches!(serving, Some(ServingState::Leader { epoch_start, .. }) if epoch_start == LogEnd(Offset(12_000))),
         "{serving:?}"
     );
-    assert!(!again.dirs.has_failed(DirIndex(0)));
+    assert!(!again.dirs.is_offline(DirIndex(0)));
 }
 
 /// A log that lost its tail is durable up to its end and no further, whether or not there was room to write that down.
@@ -110,7 +110,10 @@ fn a_broker_leads_after_a_restart_on_a_full_disk() {
 fn what_is_appended_to_a_log_that_lost_its_tail_is_not_trusted_by_a_recovery_point_from_before() {
     let follower = Follower::new();
     follower.append(0, 10, b'a');
-    follower.dirs.write_recovery(&follower.marks()).unwrap();
+    follower
+        .dirs
+        .write_recovery_checkpoints(&follower.checkpoint_offsets())
+        .unwrap();
     let disk = follower.killed();
     let log = disk.open(
         std::path::Path::new("/logs/orders-0/00000000000000000000.log"),
@@ -119,14 +122,19 @@ fn what_is_appended_to_a_log_that_lost_its_tail_is_not_trusted_by_a_recovery_poi
     log.unwrap().set_len(3 * batch(0, b'a').len() as u64).unwrap();
     disk.set_capacity(Some(0));
 
-    let again = Follower::on(disk);
-    again.told(&image("1000000"), ReplicaChange::Create);
+    let again = Follower::with_disk(disk);
+    again.apply_metadata(&image("1000000"), ReplicaChange::Create);
     assert!(
         matches!(again.serving(), Some(ServingState::Follower { .. })),
         "it is read"
     );
-    assert!(again.dirs.write_recovery(&again.marks()).is_err());
-    assert_eq!(again.dirs.written_recovery_point(&name(), DirIndex(0)).0, 30);
+    assert!(
+        again
+            .dirs
+            .write_recovery_checkpoints(&again.checkpoint_offsets())
+            .is_err()
+    );
+    assert_eq!(again.dirs.checkpointed_recovery_point(&name(), DirIndex(0)).0, 30);
 
     again.disk.set_capacity(None);
     again.append(9, 1, b'b');
@@ -138,13 +146,16 @@ fn what_is_appended_to_a_log_that_lost_its_tail_is_not_trusted_by_a_recovery_poi
 #[test]
 fn what_is_appended_to_a_log_that_lost_its_tail_and_took_long_to_recover_is_not_trusted_either() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), ReplicaChange::Update);
+    follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 4_000, b'a');
-    follower.told(&image("1"), ReplicaChange::Update);
+    follower.apply_metadata(&image("1"), ReplicaChange::Update);
     follower.append(12_000, 1, b'a');
-    follower.dirs.write_recovery(&follower.marks()).unwrap();
+    follower
+        .dirs
+        .write_recovery_checkpoints(&follower.checkpoint_offsets())
+        .unwrap();
     assert_eq!(
-        follower.dirs.written_recovery_point(&name(), DirIndex(0)).0,
+        follower.dirs.checkpointed_recovery_point(&name(), DirIndex(0)).0,
         12_003
     );
     let disk = follower.killed();
@@ -164,14 +175,14 @@ fn what_is_appended_to_a_log_that_lost_its_tail_and_took_long_to_recover_is_not_
     log.set_len(3 * batch(0, b'a').len() as u64).unwrap();
     disk.set_capacity(Some(0));
 
-    let again = Follower::on(disk);
-    again.told(&image("1000000"), ReplicaChange::Create);
+    let again = Follower::with_disk(disk);
+    again.apply_metadata(&image("1000000"), ReplicaChange::Create);
     again.disk.set_capacity(None);
     again.append(end, 7, b'b');
     again.assert_durable_before(end);
 
     again.disk.crash(1);
-    let point = dirs_on(&again.disk).written_recovery_point(&name(), DirIndex(0));
+    let point = dirs_on(&again.disk).checkpointed_recovery_point(&name(), DirIndex(0));
     assert!(point.0 <= end, "{point:?}, synced before {end}");
 }
 
@@ -179,28 +190,32 @@ fn what_is_appended_to_a_log_that_lost_its_tail_and_took_long_to_recover_is_not_
 /// told of the disk where there was another leader, too, and not who that is.
 #[test]
 fn a_partition_whose_log_cannot_be_opened_is_known_as_one() {
-    let follower = Follower::on(SimDisk::new());
+    let follower = Follower::with_disk(SimDisk::new());
     follower.disk.set_capacity(Some(0));
-    follower.told(&image("1"), ReplicaChange::Create);
+    follower.apply_metadata(&image("1"), ReplicaChange::Create);
     let found = |image: &Image| {
         let state = &image.topics[&ORDERS.topic].partitions[&ORDERS.index];
         let found = follower.partitions.find(ORDERS, state, BrokerId(1));
-        found.map(|hosted| hosted.dir())
+        found.map(|handle| handle.dir())
     };
-    assert_eq!(found(&led_by_me()), Err(NotHere::Unopened));
-    assert_eq!(found(&image("1")), Err(NotHere::Unknown), "broker 2 leads");
+    assert_eq!(found(&image_as_leader()), Err(PartitionUnavailable::LogOffline));
+    assert_eq!(
+        found(&image("1")),
+        Err(PartitionUnavailable::NotHosted),
+        "broker 2 leads"
+    );
     assert_eq!(follower.partitions.len(), 0, "none is served");
 
-    follower.told(&image("1"), |assignment| {
+    follower.apply_metadata(&image("1"), |assignment| {
         ReplicaChange::Stop(assignment.partition)
     });
-    assert_eq!(found(&led_by_me()), Err(NotHere::Unknown));
+    assert_eq!(found(&image_as_leader()), Err(PartitionUnavailable::NotHosted));
 
-    follower.told(&image("1"), ReplicaChange::Create);
-    assert_eq!(found(&led_by_me()), Err(NotHere::Unopened));
+    follower.apply_metadata(&image("1"), ReplicaChange::Create);
+    assert_eq!(found(&image_as_leader()), Err(PartitionUnavailable::LogOffline));
     follower.disk.set_capacity(None);
-    follower.told(&image("1"), ReplicaChange::Update);
-    assert_eq!(found(&led_by_me()), Ok(DirIndex(0)));
+    follower.apply_metadata(&image("1"), ReplicaChange::Update);
+    assert_eq!(found(&image_as_leader()), Ok(DirIndex(0)));
     assert_eq!(found(&image("1")), Ok(DirIndex(0)));
     assert_eq!(follower.partitions.len(), 1);
 }
@@ -209,13 +224,13 @@ fn a_partition_whose_log_cannot_be_opened_is_known_as_one() {
 fn a_replica_that_finds_no_room_is_created_when_there_is_some() {
     for capacity in [0, 10, 50, 100, 150] {
         let disk = SimDisk::new();
-        let follower = Follower::on(disk);
+        let follower = Follower::with_disk(disk);
         follower.disk.set_capacity(Some(capacity));
-        follower.told(&image("1"), ReplicaChange::Create);
-        assert!(!follower.dirs.has_failed(DirIndex(0)), "{capacity}");
+        follower.apply_metadata(&image("1"), ReplicaChange::Create);
+        assert!(!follower.dirs.is_offline(DirIndex(0)), "{capacity}");
 
         follower.disk.set_capacity(None);
-        follower.told(&image("1"), ReplicaChange::Update);
+        follower.apply_metadata(&image("1"), ReplicaChange::Update);
         follower.append(0, 1, b'a');
     }
 }
@@ -225,24 +240,24 @@ fn a_replica_that_finds_no_room_is_created_when_there_is_some() {
 #[test]
 fn a_log_that_is_closed_on_a_full_disk_is_neither_offline_nor_clean() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), ReplicaChange::Update);
+    follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 3, b'a');
     follower.disk.set_capacity(Some(0));
 
-    let marks = follower.close();
+    let offsets = follower.close();
 
-    assert!(!follower.dirs.has_failed(DirIndex(0)));
-    assert_eq!(marks.len(), 1, "its checkpoints are kept");
-    assert!(marks[0].recovery_point.0 < 9, "{marks:?}");
-    assert!(follower.dirs.write_recovery(&marks).is_err());
+    assert!(!follower.dirs.is_offline(DirIndex(0)));
+    assert_eq!(offsets.len(), 1, "its checkpoints are kept");
+    assert!(offsets[0].recovery_point.0 < 9, "{offsets:?}");
+    assert!(follower.dirs.write_recovery_checkpoints(&offsets).is_err());
     follower.disk.set_capacity(None);
-    follower.dirs.write_recovery(&marks).unwrap();
+    follower.dirs.write_recovery_checkpoints(&offsets).unwrap();
     follower
         .dirs
-        .mark_clean(&clean_stop(), Loading::Finished)
+        .mark_clean_shutdown(&clean_shutdown_marker(), LogLoading::Finished)
         .unwrap();
     follower.disk.crash(0);
-    assert_eq!(dirs_on(&follower.disk).clean_stop(), None);
+    assert_eq!(dirs_on(&follower.disk).clean_shutdown_marker(), None);
 }
 
 /// A checkpoint that is refused now and written later costs no recovery at the next start.
@@ -250,20 +265,23 @@ fn a_log_that_is_closed_on_a_full_disk_is_neither_offline_nor_clean() {
 fn a_directory_whose_checkpoints_were_refused_for_a_while_is_clean_in_the_end() {
     let follower = Follower::new();
     follower.append(0, 3, b'a');
-    let marks = follower.marks();
+    let offsets = follower.checkpoint_offsets();
     follower.disk.set_capacity(Some(0));
-    assert!(follower.dirs.write_high_watermarks(&marks).is_err());
-    assert!(!follower.dirs.has_failed(DirIndex(0)));
+    assert!(follower.dirs.write_high_watermarks(&offsets).is_err());
+    assert!(!follower.dirs.is_offline(DirIndex(0)));
 
     follower.disk.set_capacity(None);
-    let marks = follower.close();
-    follower.dirs.write_high_watermarks(&marks).unwrap();
+    let offsets = follower.close();
+    follower.dirs.write_high_watermarks(&offsets).unwrap();
     follower
         .dirs
-        .mark_clean(&clean_stop(), Loading::Finished)
+        .mark_clean_shutdown(&clean_shutdown_marker(), LogLoading::Finished)
         .unwrap();
     follower.disk.crash(0);
-    assert_eq!(dirs_on(&follower.disk).clean_stop(), Some(clean_stop()));
+    assert_eq!(
+        dirs_on(&follower.disk).clean_shutdown_marker(),
+        Some(clean_shutdown_marker())
+    );
 }
 
 /// One log of a directory met a broken disk. The others there had not touched it yet: they went on fetching, and their
@@ -276,14 +294,14 @@ fn a_directory_that_fails_takes_every_log_in_it_out_of_service() {
 
     follower
         .dirs
-        .report(DirIndex(0), "an append failed", &"payments-3", &io_fault());
-    assert!(follower.dirs.has_failed(DirIndex(0)));
+        .report_fault(DirIndex(0), "an append failed", &"payments-3", &io_fault());
+    assert!(follower.dirs.is_offline(DirIndex(0)));
     follower.directory_failed();
 
     assert_eq!(follower.serving(), Some(ServingState::Offline));
-    let marks = follower.close();
-    assert_eq!(marks.len(), 1);
-    follower.dirs.write_recovery(&marks).unwrap();
+    let offsets = follower.close();
+    assert_eq!(offsets.len(), 1);
+    follower.dirs.write_recovery_checkpoints(&offsets).unwrap();
 }
 
 /// Kafka's rule for a checkpoint, too: who cannot write it has lost the directory (L-55).
@@ -297,6 +315,6 @@ fn a_checkpoint_that_the_disk_refuses_fails_the_directory() {
 
     assert!(follower.dirs.write_high_watermarks(&[]).is_err());
 
-    assert!(follower.dirs.has_failed(DirIndex(0)));
-    assert_eq!(follower.dirs.failed(), [DirIndex(0)]);
+    assert!(follower.dirs.is_offline(DirIndex(0)));
+    assert_eq!(follower.dirs.offline_dirs(), [DirIndex(0)]);
 }

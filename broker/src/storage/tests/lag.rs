@@ -5,21 +5,21 @@ use std::sync::atomic::Ordering;
 use broker_core::offsets::{HighWatermark, LogStart};
 use ids::Offset;
 
-use super::super::follower::Work;
+use super::super::follower::FollowerOp;
 use super::super::testing::{Follower, ORDERS, batch};
 
 #[test]
 fn the_lag_is_what_is_committed_at_the_leader_and_missing_here() {
     let follower = Follower::new();
     let lag = || {
-        let hosted = follower.partitions.get(ORDERS).expect("it is hosted");
-        hosted.lag.load(Ordering::Relaxed)
+        let handle = follower.partitions.get(ORDERS).expect("it is hosted");
+        handle.lag.load(Ordering::Relaxed)
     };
-    let fetched = |from: i64, watermark: i64| {
-        follower.work(Work::Append {
+    let fetched = |from: i64, high_watermark: i64| {
+        follower.apply(FollowerOp::Append {
             from: Offset(from),
             batches: batch(from, b'a'),
-            watermark: HighWatermark(Offset(watermark)),
+            high_watermark: HighWatermark(Offset(high_watermark)),
             log_start: LogStart(Offset(0)),
         })
     };

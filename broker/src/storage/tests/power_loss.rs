@@ -7,27 +7,27 @@ use ids::Offset;
 use partition_log::{FirstBatch, Log};
 use wire::batch::Batches;
 
-use super::super::dirs::{DirIndex, Loading};
-use super::super::follower::Work;
-use super::super::testing::{Follower, batch, clean_stop, dirs_on, image, name};
+use super::super::dirs::{DirIndex, LogLoading};
+use super::super::follower::FollowerOp;
+use super::super::testing::{Follower, batch, clean_shutdown_marker, dirs_on, image, name};
 
 /// Whole batches, each as it was appended, without a hole. What was cut may be back: its epoch tells, and the leader's
 /// history cuts it again.
 fn assert_was_written(log: &Log, seed: u64) {
-    let (view, mut at) = (log.view(), ids::Offset::ZERO);
-    while at < log.log_end() {
+    let (view, mut index) = (log.view(), ids::Offset::ZERO);
+    while index < log.log_end() {
         let slice = view
-            .read(at, log.log_end(), 1_000_000, FirstBatch::Always)
+            .read(index, log.log_end(), 1_000_000, FirstBatch::Always)
             .unwrap();
         let bytes = Bytes::from(slice.unwrap().read().unwrap());
         for found in Batches::new(bytes) {
-            let found = found.unwrap_or_else(|error| panic!("seed {seed}, at {at:?}: {error:?}"));
-            let appended = [b'a', b'b'].map(|value| batch(at.0, value));
+            let found = found.unwrap_or_else(|error| panic!("seed {seed}, at {index:?}: {error:?}"));
+            let appended = [b'a', b'b'].map(|value| batch(index.0, value));
             assert!(
                 appended.contains(&found.bytes),
-                "seed {seed}, at {at:?}: {found:?}"
+                "seed {seed}, at {index:?}: {found:?}"
             );
-            at = ids::Offset(found.header.last_offset() + 1);
+            index = ids::Offset(found.header.last_offset() + 1);
         }
     }
 }
@@ -37,10 +37,13 @@ fn what_is_appended_after_a_cut_is_not_trusted_by_a_recovery_point_from_before()
     for seed in 0..48 {
         let follower = Follower::new();
         follower.append(0, 10, b'a');
-        follower.dirs.write_recovery(&follower.marks()).unwrap();
-        follower.told(&image("1000000"), ReplicaChange::Update);
+        follower
+            .dirs
+            .write_recovery_checkpoints(&follower.checkpoint_offsets())
+            .unwrap();
+        follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
 
-        follower.work(Work::Truncate(Offset(9)));
+        follower.apply(FollowerOp::Truncate(Offset(9)));
         follower.append(9, 10, b'b');
         follower.assert_durable_before(9);
         let log = follower.after_power_loss(seed);
@@ -57,10 +60,13 @@ fn what_was_cut_does_not_come_back_behind_what_is_written_in_its_place() {
     for seed in 0..48 {
         let follower = Follower::new();
         follower.append(0, 10, b'a');
-        follower.dirs.write_recovery(&follower.marks()).unwrap();
-        follower.told(&image("1000000"), ReplicaChange::Update);
+        follower
+            .dirs
+            .write_recovery_checkpoints(&follower.checkpoint_offsets())
+            .unwrap();
+        follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
 
-        follower.work(Work::Truncate(Offset(9)));
+        follower.apply(FollowerOp::Truncate(Offset(9)));
         follower.append(9, 1, b'b');
         let log = follower.after_power_loss(seed);
 
@@ -77,19 +83,22 @@ fn what_was_cut_does_not_come_back_behind_what_is_written_in_its_place() {
 #[test]
 fn what_took_long_to_recover_is_not_recovered_again() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), ReplicaChange::Update);
+    follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 3_000, b'a');
     let disk = follower.killed();
-    assert_eq!(dirs_on(&disk).written_recovery_point(&name(), DirIndex(0)).0, 0);
+    assert_eq!(
+        dirs_on(&disk).checkpointed_recovery_point(&name(), DirIndex(0)).0,
+        0
+    );
 
     disk.crash(0);
-    let again = Follower::on(disk);
-    again.told(&image("1000000"), ReplicaChange::Create);
-    assert_eq!(again.dirs.recovery().left(), 0);
+    let again = Follower::with_disk(disk);
+    again.apply_metadata(&image("1000000"), ReplicaChange::Create);
+    assert_eq!(again.dirs.recovery().remaining(), 0);
     let disk = again.killed();
 
     assert_eq!(
-        dirs_on(&disk).written_recovery_point(&name(), DirIndex(0)).0,
+        dirs_on(&disk).checkpointed_recovery_point(&name(), DirIndex(0)).0,
         9_000
     );
 }
@@ -98,13 +107,13 @@ fn what_took_long_to_recover_is_not_recovered_again() {
 #[test]
 fn what_is_appended_after_a_recovery_and_a_cut_is_not_trusted() {
     let follower = Follower::new();
-    follower.told(&image("1000000"), ReplicaChange::Update);
+    follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 3_000, b'a');
     let disk = follower.killed();
-    let again = Follower::on(disk);
-    again.told(&image("1000000"), ReplicaChange::Create);
+    let again = Follower::with_disk(disk);
+    again.apply_metadata(&image("1000000"), ReplicaChange::Create);
 
-    again.work(Work::Truncate(Offset(8_400)));
+    again.apply(FollowerOp::Truncate(Offset(8_400)));
     again.assert_durable_before(8_400);
     again.append(8_400, 100, b'b');
     again.assert_durable_before(8_400);
@@ -118,21 +127,29 @@ fn logs_that_were_not_opened_are_not_marked_clean() {
     let disk = follower.killed();
 
     dirs_on(&disk)
-        .mark_clean(&clean_stop(), Loading::Unfinished)
+        .mark_clean_shutdown(&clean_shutdown_marker(), LogLoading::Unfinished)
         .unwrap();
     disk.crash(0);
-    assert_eq!(dirs_on(&disk).clean_stop(), None);
+    assert_eq!(dirs_on(&disk).clean_shutdown_marker(), None);
 
-    let again = Follower::on(disk);
-    again.told(&image("1"), ReplicaChange::Create);
-    again.dirs.mark_clean(&clean_stop(), Loading::Finished).unwrap();
+    let again = Follower::with_disk(disk);
+    again.apply_metadata(&image("1"), ReplicaChange::Create);
+    again
+        .dirs
+        .mark_clean_shutdown(&clean_shutdown_marker(), LogLoading::Finished)
+        .unwrap();
     let disk = again.killed();
     let clean = dirs_on(&disk);
-    assert_eq!(clean.clean_stop(), Some(clean_stop()));
+    assert_eq!(clean.clean_shutdown_marker(), Some(clean_shutdown_marker()));
     // The mark is used up by the start; what was clean and was not touched still is.
-    clean.mark_clean(&clean_stop(), Loading::Unfinished).unwrap();
+    clean
+        .mark_clean_shutdown(&clean_shutdown_marker(), LogLoading::Unfinished)
+        .unwrap();
     disk.crash(0);
-    assert_eq!(dirs_on(&disk).clean_stop(), Some(clean_stop()));
+    assert_eq!(
+        dirs_on(&disk).clean_shutdown_marker(),
+        Some(clean_shutdown_marker())
+    );
 }
 
 /// A log stays closed where the disk has no room for its indexes, or it is damaged. A mark would have the next start trust
@@ -141,21 +158,29 @@ fn logs_that_were_not_opened_are_not_marked_clean() {
 fn a_log_that_could_not_be_opened_keeps_its_checkpoints_and_its_directory_is_not_marked_clean() {
     let follower = Follower::new();
     follower.append(0, 3, b'a');
-    follower.dirs.write_recovery(&follower.marks()).unwrap();
-    follower.dirs.write_high_watermarks(&follower.marks()).unwrap();
+    follower
+        .dirs
+        .write_recovery_checkpoints(&follower.checkpoint_offsets())
+        .unwrap();
+    follower
+        .dirs
+        .write_high_watermarks(&follower.checkpoint_offsets())
+        .unwrap();
     let (disk, index) = (follower.killed(), DirIndex(0));
-    let before = dirs_on(&disk).written_recovery_point(&name(), index);
+    let before = dirs_on(&disk).checkpointed_recovery_point(&name(), index);
     assert_eq!(before.0, 9);
 
     disk.crash(0);
     let others = dirs_on(&disk);
-    others.write_recovery(&[]).unwrap();
+    others.write_recovery_checkpoints(&[]).unwrap();
     others.write_high_watermarks(&[]).unwrap();
-    others.mark_clean(&clean_stop(), Loading::Finished).unwrap();
+    others
+        .mark_clean_shutdown(&clean_shutdown_marker(), LogLoading::Finished)
+        .unwrap();
     disk.crash(0);
 
-    assert_eq!(dirs_on(&disk).clean_stop(), None);
-    assert_eq!(dirs_on(&disk).written_recovery_point(&name(), index), before);
+    assert_eq!(dirs_on(&disk).clean_shutdown_marker(), None);
+    assert_eq!(dirs_on(&disk).checkpointed_recovery_point(&name(), index), before);
 }
 
 #[test]
@@ -163,12 +188,12 @@ fn marks_that_were_noted_before_a_cut_are_not_written_after_it() {
     for seed in 0..48 {
         let follower = Follower::new();
         follower.append(0, 10, b'a');
-        let marks = follower.marks();
-        follower.told(&image("1000000"), ReplicaChange::Update);
+        let offsets = follower.checkpoint_offsets();
+        follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
 
-        follower.work(Work::Truncate(Offset(9)));
+        follower.apply(FollowerOp::Truncate(Offset(9)));
         follower.append(9, 10, b'b');
-        follower.dirs.write_recovery(&marks).unwrap();
+        follower.dirs.write_recovery_checkpoints(&offsets).unwrap();
         follower.assert_durable_before(9);
         assert_was_written(&follower.after_power_loss(seed), seed);
     }
@@ -177,11 +202,14 @@ fn marks_that_were_noted_before_a_cut_are_not_written_after_it() {
 #[test]
 fn a_log_that_begins_anew_lower_is_not_cut_by_the_start_it_had() {
     let follower = Follower::new();
-    follower.work(Work::Restart(LogStart(Offset(90))));
+    follower.apply(FollowerOp::Restart(LogStart(Offset(90))));
     follower.append(90, 1, b'a');
-    follower.dirs.write_recovery(&follower.marks()).unwrap();
+    follower
+        .dirs
+        .write_recovery_checkpoints(&follower.checkpoint_offsets())
+        .unwrap();
 
-    follower.work(Work::Restart(LogStart(Offset(0))));
+    follower.apply(FollowerOp::Restart(LogStart(Offset(0))));
     follower.append(0, 3, b'b');
     let log = follower.after_power_loss(1);
 
@@ -193,28 +221,31 @@ fn a_log_that_begins_anew_lower_is_not_cut_by_the_start_it_had() {
 fn a_cut_above_what_is_noted_writes_nothing() {
     let follower = Follower::new();
     follower.append(0, 2, b'a');
-    follower.dirs.write_recovery(&follower.marks()).unwrap();
-    follower.told(&image("1000000"), ReplicaChange::Update);
+    follower
+        .dirs
+        .write_recovery_checkpoints(&follower.checkpoint_offsets())
+        .unwrap();
+    follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
     follower.append(6, 4, b'a');
 
-    let before = follower.dirs.cuts();
-    follower.work(Work::Truncate(Offset(9)));
-    assert_eq!(follower.dirs.cuts(), before);
+    let before = follower.dirs.truncation_count();
+    follower.apply(FollowerOp::Truncate(Offset(9)));
+    assert_eq!(follower.dirs.truncation_count(), before);
 }
 
 #[test]
 fn a_log_created_under_the_name_of_a_deleted_one_inherits_nothing() {
     let follower = Follower::new();
-    follower.work(Work::Restart(LogStart(Offset(90))));
+    follower.apply(FollowerOp::Restart(LogStart(Offset(90))));
     follower.append(90, 1, b'a');
-    let marks = follower.marks();
-    follower.dirs.write_recovery(&marks).unwrap();
+    let offsets = follower.checkpoint_offsets();
+    follower.dirs.write_recovery_checkpoints(&offsets).unwrap();
 
-    follower.told(&image("1"), |assignment| {
+    follower.apply_metadata(&image("1"), |assignment| {
         ReplicaChange::Delete(assignment.partition)
     });
-    follower.told(&image("1"), ReplicaChange::Create);
-    follower.dirs.write_recovery(&marks).unwrap();
+    follower.apply_metadata(&image("1"), ReplicaChange::Create);
+    follower.dirs.write_recovery_checkpoints(&offsets).unwrap();
     follower.append(0, 3, b'b');
     let log = follower.after_power_loss(1);
 
